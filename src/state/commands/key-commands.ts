@@ -219,7 +219,7 @@ export const putsTogetherMax = 128;
 /**
  * Independent puts that share a log entry. Each put has its own revision, and succeeds or fails by
  * itself. No put may keep or ask for the previous value, so the work and the reply are small.
- * Reply: `putEach`.
+ * Only release 0.1.0 makes this command; `SharedEntry` has replaced it. Reply: `putEach`.
  */
 export interface PutEach {
   readonly op: 'putEach';

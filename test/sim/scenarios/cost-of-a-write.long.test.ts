@@ -72,8 +72,8 @@ function costOf(cluster: CalmCluster, load: Load): Cost {
 const rows: readonly (readonly [string, number, number, boolean, Cost])[] = [
   ['one write at a time', 3, 1, false, limits(4.7, 2.1, 1.05, 3.3)],
   ['one write at a time', 5, 1, false, limits(6.2, 2.1, 1.05, 3.9)],
-  ['100 clients at the leader', 3, 100, false, limits(1.36, 2.2, 1.1, 0.077)],
-  ['100 clients at all servers', 3, 100, true, limits(2.05, 2.2, 1.1, 0.081)],
+  ['100 clients at the leader', 3, 100, false, limits(0.046, 2.2, 0.011, 0.034)],
+  ['100 clients at all servers', 3, 100, true, limits(0.94, 2.2, 0.43, 0.081)],
 ];
 
 function limits(...counts: [number, number, number, number]): Cost {

@@ -11,7 +11,7 @@ import { dataCentreSwarm } from './many-servers.js';
 import { runWorlds } from './small-worlds.js';
 
 const servers = 3;
-const seconds = 4;
+const seconds = 5;
 
 function simulate(seed: number): World {
   const calm = dataCentreSwarm(servers);
@@ -25,7 +25,14 @@ function simulate(seed: number): World {
       snapshotEntries: 200,
       // Slow disks keep the writes of many sessions in progress, so that new ones wait together.
       disk: { ...calm.disk, syncMillisSpread: 60 },
-      workload: { ...calm.workload, pauseMillis: 60, streams: 2, ruledStreams: 1 },
+      workload: {
+        ...calm.workload,
+        pauseMillis: 60,
+        streams: 2,
+        ruledStreams: 1,
+        inflightCommandsMax: 8,
+        preferLeader: true,
+      },
     },
   );
   world.run(seconds);
