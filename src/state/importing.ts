@@ -35,8 +35,9 @@ export class MachineImporting {
   readonly #parts: MachineParts;
   /** The revision from which the imported history of keys has no missing changes. */
   #completeFrom = 0;
-  /** Ids of leases that imported keys are attached to, but that the import has not received. */
-  readonly #missingLeases = new Set<LeaseId>();
+  /** The leases that imported keys are attached to, but that the import has not received, with the
+   * number of these keys. Looking for a lease's keys would pass all that were deleted before. */
+  readonly #missingLeases = new Map<LeaseId, number>();
 
   /** @param rows where the state machine stores its data; must be empty. @default in memory */
   constructor(rows?: Rows) {
@@ -74,9 +75,8 @@ export class MachineImporting {
     const key = byteText(pair.key);
     const former = store.get(key)?.lease ?? 0;
     const from = store.replay(key, pair, pair.value);
-    if (pair.lease !== 0 && !leases.exists(pair.lease)) this.#missingLeases.add(pair.lease);
-    const isUnused = this.#missingLeases.has(former) && store.leaseKeys.of(former).next().done;
-    if (isUnused) this.#missingLeases.delete(former);
+    if (pair.lease !== 0 && !leases.exists(pair.lease)) this.#countKeyOf(pair.lease, 1);
+    if (this.#missingLeases.has(former)) this.#countKeyOf(former, -1);
     while (store.sweep());
     this.#completeFrom = Math.max(this.#completeFrom, from);
   }
@@ -91,7 +91,7 @@ export class MachineImporting {
    */
   finish(revision: number, compacted: number, timeMillis: number, floor: number): Machine {
     const { store, leases, znodes } = this.#parts;
-    for (const lease of this.#missingLeases) {
+    for (const lease of this.#missingLeases.keys()) {
       // etcd keeps a key for ever if the key's lease is missing. The longest lease imitates that.
       if (!leases.exists(lease)) this.lease(lease, leaseTtlMillisMax);
     }
@@ -103,5 +103,11 @@ export class MachineImporting {
     if (znodes.zxid === 0) znodes.beginAnew(floor);
     this.#parts.timeMillis = timeMillis;
     return new Machine(base, this.#parts);
+  }
+
+  #countKeyOf(missingLease: LeaseId, change: 1 | -1): void {
+    const count = (this.#missingLeases.get(missingLease) ?? 0) + change;
+    if (count > 0) this.#missingLeases.set(missingLease, count);
+    else this.#missingLeases.delete(missingLease);
   }
 }

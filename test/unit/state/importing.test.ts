@@ -65,6 +65,12 @@ test('the newest history stays, as much as fits', () => {
   assert.is(importing.finish(521, 0, 0, 0).keyChanges.compactedRevision, 521 - 511);
 });
 
+test('a missing lease comes back only while one of its keys is left', () => {
+  const written: readonly Change[] = [created, [3, 'a', 2, 2], [4, 'b', 4, 1], [5, 'a', 0, 0]];
+  assert.equal([...(imported(written, { lease: 7 }).leases.state(7)?.keys ?? [])], ['b']);
+  assert.is(imported([...written, [6, 'b', 0, 0]], { lease: 7 }).leases.size, 0);
+});
+
 test('a key whose lease is missing does not expire', () => {
   const state = imported([created], { lease: 7 }).leases.state(7);
   assert.equal([state?.ttlMillis, [...(state?.keys ?? [])]], [leaseTtlMillisMax, ['a']]);
