@@ -18,7 +18,6 @@ import type { LeaseId } from '../../base/lease-id.js';
 import type { ClientMeter } from '../../base/metrics/activity.js';
 import type { RequestMeter } from '../../base/metrics/meters.js';
 import { ViewEndedError } from '../../base/store.js';
-import type { TurnBatcher } from '../../base/turn-batcher.js';
 import type { ZooKeeperPath } from '../../proto/client/client-path.js';
 import type { Znode } from '../../state/zookeeper/znode.js';
 import {
@@ -78,10 +77,6 @@ const connectMillisMax = 10_000;
 /** How many cheap requests a connection handles before it checks whether its time slice is over. */
 const readsPerClockCheck = 64;
 
-/** The size of the shortest `delete` in a `multi`, bytes. When a session closes, each of its
- * ephemeral nodes adds this weight to the batch of writes. */
-const deleteBytes = 19;
-
 const rejected: Read = { kind: 'known', error: zkError.noAuth };
 
 /** What all connections that use one znode tree share. */
@@ -94,9 +89,8 @@ export interface ConnectionHost {
   readonly isOutdated: boolean;
   readonly watches: Watches;
   readonly lists: LongLists;
-  /** Collects the writes of all connections for the log, weighted by their bytes. Never add a write
-   * while the state machine applies an entry. */
-  readonly batches: TurnBatcher<ZnodeWrite>;
+  /** Sends a write to the log. Never call this while the state machine applies an entry. */
+  propose(write: ZnodeWrite): void;
   readonly renewals: Renewals;
   readonly traffic: Traffic;
   /** Whether there has been no leader for longer than a failover takes. */
@@ -540,22 +534,17 @@ export class Connection implements Reader, Renewed {
   #submit(request: ZnodeRequest, bytes: number): void {
     const millis = request.op === 'close' ? 0 : this.access.sessionDelay(bytes);
     if (millis === null) return this.close('too many sessions begin without a login');
-    if (millis === 0) return this.#propose(request, bytes);
-    const checked = this.#checked(() => this.#propose(request, bytes));
+    if (millis === 0) return this.#propose(request);
+    const checked = this.#checked(() => this.#propose(request));
     this.#isChecking = true;
     this.host.deps.clock.after(millis, () => checked(null));
   }
 
-  #propose(asked: ZnodeRequest, bytes: number): void {
+  #propose(asked: ZnodeRequest): void {
     const { session, attachment } = this;
-    const { batches, znodes } = this.host;
     const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
     const request = caller === undefined ? asked : { ...asked, caller };
-    // The ephemeral nodes of a closing session count towards the size of the batch. Otherwise many
-    // sessions with many such nodes could end in one command.
-    const deleted = request.op === 'close' ? znodes.tree.ephemerals.loadOf(session) : 0;
-    const write = { session, attachment, sequence: this.#sequence, request };
-    batches.add(write, bytes + deleted * deleteBytes);
+    this.host.propose({ session, attachment, sequence: this.#sequence, request });
   }
 
   /** Answers the queued reads that come before the first unanswered write. If such a write exists,

@@ -9,12 +9,11 @@ import type { RequestMeter } from '../../base/metrics/meters.js';
 import { Lane } from '../../base/scheduler.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import { TurnBatcher } from '../../base/turn-batcher.js';
 import type { ZooKeeperPath } from '../../proto/client/client-path.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { softQuotaExceeded } from '../../state/zookeeper/quotas.js';
 import type { Znode } from '../../state/zookeeper/znode.js';
-import { addsData, type ZkError, type ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
+import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
 import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.js';
 import { configPath } from '../../state/zookeeper/znode-path.js';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
@@ -28,10 +27,6 @@ import { Renewals } from './renewals.js';
 import type { Traffic } from './traffic.js';
 import { Watches } from './watches.js';
 import type { ByteSocket, ZooKeeperDeps, ZooKeeperSettings } from './zookeeper-ports.js';
-
-/** A log command holds write requests up to this total size, bytes. A larger request gets a command
- * of its own. */
-const batchBytesMax = 128 * 1024;
 
 /** How often connections are checked, milliseconds. */
 const tickMillis = 250;
@@ -68,7 +63,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly znodes: ZnodeView;
   readonly watches = new Watches();
   readonly lists = new LongLists();
-  readonly batches: TurnBatcher<ZnodeWrite>;
   readonly renewals: Renewals;
   /**
    * All open connections, by the number that identifies each in the log (`Connection.attachment`).
@@ -83,8 +77,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
    * session is disconnected only once. */
   readonly #drainedSessions = new Set<LeaseId>();
   #willWork = false;
-  /** True from a write that a full disk has rejected until a write adds data again. */
-  #wasDiskFull = false;
   #lastAttachment: number;
   #timer: Timer | null = null;
   readonly #rates = new KeyedTokenBucket(() => this.deps.clock.monotonicMillis());
@@ -105,7 +97,6 @@ export class Connections implements ConnectionHost, ZnodeListener {
     const [high = 0, ...low] = deps.randomBytes(7);
     this.#lastAttachment = low.reduce((number, byte) => number * 256 + byte, high % 16);
     this.renewals = new Renewals({ clock, session, replica });
-    this.batches = new TurnBatcher(clock, batchBytesMax, (writes) => this.#propose(writes));
     znodes.listener = this;
     let hadUsers = authorizer.hasUsers;
     this.#stopChecks = replica.onAuthChanged(() => {
@@ -196,31 +187,14 @@ export class Connections implements ConnectionHost, ZnodeListener {
     if (this.#bySession.get(session) === connection) this.#bySession.delete(session);
   }
 
-  /** Sends the writes of one turn of the event loop to the log as one command. A full disk rejects
-   * a whole command that adds data. So after such a rejection, connections that add nothing get a
-   * command of their own, and can delete while other clients keep trying to write. */
-  #propose(writes: readonly ZnodeWrite[]): void {
-    if (!this.#wasDiskFull) return this.#execute(writes);
-    const adding = new Set(
-      writes.filter(({ request }) => addsData(request)).map((one) => one.attachment),
-    );
-    for (const adds of [false, true]) {
-      const some = writes.filter(({ attachment }) => adding.has(attachment) === adds);
-      if (some.length > 0) this.#execute(some);
-    }
-  }
-
-  /** After a failure the writes may or may not be applied, which ZooKeeper reports by closing their
-   * connections. */
-  #execute(writes: readonly ZnodeWrite[]): void {
+  /** After a failure the write may or may not be applied, which ZooKeeper reports by closing its
+   * connection. A failure may come at once, while that connection still handles its requests. */
+  propose(write: ZnodeWrite): void {
     const { session, replica } = this.#context;
-    session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
-      if (!outcome.ok) {
-        this.#wasDiskFull ||= outcome.error.code === 'DISK_FAILED';
-        for (const { attachment } of writes) this.all.get(attachment)?.close(outcome.error.message);
-      } else if (this.#wasDiskFull) {
-        this.#wasDiskFull = !writes.some(({ request }) => addsData(request));
-      }
+    const command = { op: 'writeZnodes', isFull: replica.isStateFull, writes: [write] } as const;
+    session.execute(command, (outcome) => {
+      if (outcome.ok) return;
+      this.deps.clock.afterTurn(() => this.all.get(write.attachment)?.close(outcome.error.message));
     });
   }
 
@@ -283,7 +257,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
       return;
     const data = utf8Bytes(text);
     const request = { op: 'setConfig', index: status.configurationIndex, data } as const;
-    this.batches.add({ session: 0, attachment: 0, sequence: 0, request }, data.length);
+    this.propose({ session: 0, attachment: 0, sequence: 0, request });
   }
 
   #warn(fields: Readonly<Record<string, string | number>>, event: string): void {

@@ -27,14 +27,14 @@ function heldBytes(stage: FrontStage): number {
   return stage.one.memory.usage().used;
 }
 
-test('the writes of a turn are one command, and each read sees just the earlier ones', () => {
+test('each write of a turn is a command, and each read sees just the earlier ones', () => {
   const stage = new FrontStage();
   const [client, other] = [stage.one.connect(), stage.one.connect()];
   const before = stage.commands.length;
   other.send(create('/other'), () => {});
   const requests = [get('/a'), create('/a', { data: '1' }), get('/a'), set('/a', '2'), get('/a')];
   const answers = stage.ask(client, ...requests);
-  assert.is(stage.commands.length, before + 1);
+  assert.is(stage.commands.length, before + 3);
   assert.equal(
     answers.map(({ error, data }) => data ?? error),
     [-101, 0, '1', 0, '2'],
