@@ -89,6 +89,9 @@ export class ReadTurns {
   /** The sockets that were stopped in this turn, and those that were started for it. */
   readonly #stopped: Reader[] = [];
   readonly #started: Reader[] = [];
+  /** The sockets that were read in this turn and count as stopped, with whether each was read to
+   * its end. Their valves are closed after the turn. */
+  readonly #unclosed = new Map<Reader, boolean>();
   /** The stopped sockets to which something was written in this turn. */
   readonly #written = new Set<Reader>();
   /** The sockets that were started, and stopped again before they were read. */
@@ -143,8 +146,17 @@ export class ReadTurns {
     if (this.#perTurn === null) return;
     this.#stop(reader, nowMillis);
     reader.calls += 1;
+    // Within the budget, a socket is read to its end, and its valve is closed after the turn. With
+    // TLS, one read may bring only a few of the waiting calls, and the rest would seem new.
+    if (isBurst) reader.valve.stop();
+    this.#unclosed.set(reader, !isBurst);
+    // Node may have started a stopped socket by itself. Its calls are old all the same.
+    reader.unreadMillis = Math.max(reader.unreadMillis, nowMillis - reader.sinceMillis);
     if (reader.isDeferrable) this.#staleCredit += reader.isStale ? -1 : staleShare;
-    if (isBurst) for (const other of this.#open) this.#stop(other, nowMillis);
+    for (const other of isBurst ? this.#open : []) {
+      this.#stop(other, nowMillis);
+      other.valve.stop();
+    }
   }
 
   /** Call this when writing to a socket may make Node start it. It is then stopped again. */
@@ -157,7 +169,6 @@ export class ReadTurns {
   }
 
   #stop(reader: Reader, nowMillis: number): void {
-    reader.valve.stop();
     if (!this.#open.delete(reader)) return;
     this.#stopped.push(reader);
     if (reader.isUnread) return;
@@ -171,6 +182,12 @@ export class ReadTurns {
     this.#clock.afterTurn(() => {
       const nowMillis = this.#clock.monotonicMillis();
       this.#willEndTurn = false;
+      for (const [reader, isEmpty] of this.#unclosed) {
+        reader.valve.stop();
+        reader.unreadMillis = 0;
+        if (isEmpty) reader.sinceMillis = nowMillis;
+      }
+      this.#unclosed.clear();
       for (const reader of this.#started.splice(0)) this.#measure(reader, nowMillis);
       for (const reader of this.#stopped.splice(0)) this.#enqueue(reader);
       if (this.#perTurn !== null) this.#startSome(this.#fitted(this.#perTurn), nowMillis);
@@ -178,7 +195,7 @@ export class ReadTurns {
     });
   }
 
-  /** Notes what the read after a start has shown. A stale socket is fresh again once it is empty. */
+  /** Notes what the read after a start has shown. An empty socket is no longer stale. */
   #measure(reader: Reader, nowMillis: number): void {
     const isStopped = !this.#open.has(reader);
     reader.unreadMillis = 0;
@@ -196,8 +213,8 @@ export class ReadTurns {
     else (reader.isStale ? this.#stale : this.#fresh).push(reader);
   }
 
-  /** How many reads to plan next. Their cost is known only afterwards, so the number shrinks by the
-   * part of this turn's reads that did not fit, and grows while all of them fit. */
+  /** How many reads to plan next. Their cost is known only afterwards, so the number shrinks by
+   * the part of this turn's reads that did not fit, and grows while all of them fit. */
   #fitted(perTurn: number): number {
     if (this.#fitting === this.#reads) return Math.max(perTurn, 1.5 * this.#planned + 1);
     return Math.max(1, ((this.#planned || perTurn) * this.#fitting) / this.#reads);
@@ -208,7 +225,7 @@ export class ReadTurns {
     this.#planned = 0;
     // Each turn adds to the credit, so that stale sockets move even if no other socket is read.
     this.#staleCredit = this.#stale.length === 0 ? 0 : Math.min(this.#staleCredit + staleShare, 1);
-    // Interrupted sockets get a turn of their own, or one costly socket could interrupt them always.
+    // Interrupted sockets get their own turn, or one costly socket could always interrupt them.
     const only = this.#interrupted.length > 0 ? this.#interrupted : mayDefer ? this.#urgent : null;
     if (only !== this.#interrupted && this.#staleCredit > 0)
       this.#start(this.#stale.shift(), nowMillis);
@@ -223,8 +240,8 @@ export class ReadTurns {
     if (this.#perTurn !== null) this.#endTurnLater();
   }
 
-  /** The next socket to start. While both kinds wait, urgent and deferrable sockets get equally many
-   * reads. */
+  /** The next socket to start. While both kinds wait, urgent and deferrable sockets get equally
+   * many reads. */
   #next(nowMillis: number): Reader | undefined {
     const urgent = this.#urgentLead <= 0 ? this.#urgent.shift() : undefined;
     const reader = urgent ?? this.#nextDeferrable(nowMillis);
