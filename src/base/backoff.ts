@@ -29,8 +29,8 @@ export class Backoff {
   }
 }
 
-/** A random pause between half of `millis` and all of it, so that callers which have failed together
- * do not all return at the same moment. */
+/** A random pause between half of `millis` and all of it, so that callers which have failed
+ * together do not all return at the same moment. */
 export function withJitter(millis: number, rng: Rng): number {
   return rng.between(Math.ceil(millis / 2), Math.ceil(millis));
 }

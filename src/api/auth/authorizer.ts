@@ -210,8 +210,8 @@ export class Authorizer {
   /**
    * Admits a request: catches up with the cluster unless the local state allows the request, checks
    * its permissions, and counts it against its user's rate.
-   * @param begin gets why the request is rejected, or null. It is called at once if there is no need
-   * to catch up
+   * @param begin gets why the request is rejected, or null. It is called at once if there is no
+   * need to catch up
    */
   admit(request: Admission, begin: (rejection: ErrorInfo | null) => void): void {
     const { principal, operation, data } = request;
