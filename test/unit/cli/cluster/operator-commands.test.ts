@@ -321,7 +321,7 @@ test('continuous backups are shown if there are some, and their failure is an al
   assert.not.match(await statusText(calm), /backup/);
   const backup = { ageMillis: 7_500_000, server: 's2', shippers: ['s1'], error: null };
   const good = await statusText({ ...calm, backup });
-  assert.match(good, /^backups +last full one 125 min ago, s1 ships the log$/m);
+  assert.match(good, /^backups +last full one 2 h ago, s1 ships the log$/m);
   const failing = { ageMillis: null, server: null, shippers: ['s1', 's2'], error: 'Denied' };
   const bad = await statusText({ ...calm, backup: failing });
   assert.match(bad, /^backups +no full one yet$/m);
