@@ -45,11 +45,6 @@ export abstract class BodyStream<Stream extends Duplex> {
   /** Called before a piece of the response with this many bytes is written. */
   protected sending(_bytes: number): void {}
 
-  /** Hands a piece of the response to Node. No other write is in progress. */
-  protected write(piece: Uint8Array, done: () => void): void {
-    this.stream.write(piece, done);
-  }
-
   send(bytes: Uint8Array): void {
     if (bytes.length === 0 || this.isClosed) return;
     if (!this.#isWriting && bytes.length <= clientWriteBytesMax) return this.#writePiece(bytes);
@@ -109,7 +104,7 @@ export abstract class BodyStream<Stream extends Duplex> {
     const { length } = piece;
     this.#isWriting = true;
     this.sending(length);
-    this.write(piece, () => {
+    this.stream.write(piece, () => {
       this.#isWriting = false;
       this.#writeUnsent();
       if (!this.isClosed) this.guard(() => this.listener?.sent(length));

@@ -23,7 +23,6 @@ import type { Reader, ReadTurns } from '../admission/read-turns.js';
 import { isGrpc } from '../grpc/grpc-calls.js';
 import { withRepairedAuthority } from './authority-repair.js';
 import { BodyStream, type EventGuard, lingerMillis } from './body-stream.js';
-import { handleOf, type StreamHandle, writeDirectly } from './direct-writes.js';
 import { hasUnsentBytes } from './socket-reads.js';
 
 const options = {
@@ -369,9 +368,6 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
   readonly headers: Headers;
   readonly rawHeaders: readonly string[];
   readonly #session: Http2Session;
-  #hasWritten = false;
-  /** The stream's native handle, from its second write on. */
-  #handle: StreamHandle | undefined;
 
   constructor(
     session: Http2Session,
@@ -425,14 +421,6 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
 
   protected get isReadable(): boolean {
     return this.stream.readable && !this.stream.state.remoteClose;
-  }
-
-  /** Most calls have one write, and looking up the handle would cost them more than it saves. */
-  protected override write(piece: Uint8Array, done: () => void): void {
-    if (this.#hasWritten) this.#handle ??= handleOf(this.stream);
-    this.#hasWritten = true;
-    if (this.#handle === undefined) super.write(piece, done);
-    else writeDirectly(this.stream, this.#handle, piece, done);
   }
 
   protected override sending(bytes: number): void {

@@ -7,7 +7,6 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
 import { createConnection } from 'node:net';
-import { Duplex } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
@@ -238,23 +237,15 @@ test('a reset without an error ends a call whose response is blocked', async () 
   }
 });
 
-test('direct writes stay counted while they are blocked, and the status follows them', async () => {
+test('writes stay counted while they are blocked, and the status follows them', async () => {
   const { front, memory, stream, call } = await streamCall();
-  const { write } = Duplex.prototype;
-  let ordinaryWrites = 0;
   try {
     const [message, idleBytes] = [{ value: randomBytes(10_000) }, memory.usage().used];
     const sendAlone = async (): Promise<void> => {
       call.send(message);
       await until('the message has left', () => call.queuedBytes === 0);
     };
-    // The server may need this write to learn how Node writes.
-    await sendAlone();
-    Duplex.prototype.write = function (this: Duplex, ...given: Parameters<typeof write>) {
-      if ('pushAllowed' in this) ordinaryWrites += 1;
-      return write.apply(this, given);
-    } as typeof write;
-    for (let n = 0; n < 4; n++) await sendAlone();
+    for (let n = 0; n < 5; n++) await sendAlone();
     // The client has read nothing, so its window ends in this message.
     const last = { value: randomBytes(100_000) };
     call.send(last);
@@ -268,9 +259,7 @@ test('direct writes stay counted while they are blocked, and the status follows 
     });
     assert.ok((await buffer(stream)).equals(Buffer.concat(framed)), 'all messages, in order');
     assert.is((await trailers)[0]['grpc-status'], '0');
-    assert.is(ordinaryWrites, 0, 'Node has changed what direct-writes.ts relies on');
   } finally {
-    Duplex.prototype.write = write;
     front.leave();
   }
 });
