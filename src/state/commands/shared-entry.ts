@@ -102,7 +102,8 @@ const write: Format<SharedWrite> = {
   },
 };
 
-/** The format of the command. A leader weighs each of its writes (replica/health/state-quota.ts). */
+/** The format of the command. A leader weighs each of its writes
+ * (replica/health/state-quota.ts). */
 export const sharedCommands: CommandFormats<SharedEntry> = {
   shared: {
     code,
@@ -123,12 +124,6 @@ export function encodeShared(writes: readonly Uint8Array[]): Uint8Array {
   entryWriter.u16(writes.length);
   for (const bytes of writes) entryWriter.bytes(bytes, sharedWriteBytesMax, 'a shared write');
   return entryWriter.finish();
-}
-
-/** The number of writes in an encoded command: 1, unless the command is a shared entry. */
-export function writeCountOf(command: Uint8Array): number {
-  const isShared = command[0] === code && command.length >= headBytes + 2;
-  return isShared ? new ByteReader(command, headBytes).u16() : 1;
 }
 
 /** The encoded appends of a shared entry by their stream, including those that were rejected or

@@ -9,7 +9,6 @@ import { Combiner } from '../../../../src/replica/consensus/combiner.js';
 import { type UntaggedCommand, withTag } from '../../../../src/state/commands/built-commands.js';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Command } from '../../../../src/state/commands/commands.js';
-import { writeCountOf } from '../../../../src/state/commands/shared-entry.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, outcome, text } from '../../../support/state/fixtures.js';
 
@@ -34,9 +33,9 @@ class Stage {
     isActive: () => this.isActive,
     isNear: () => this.isNear,
     send: (bytes, answer) => {
-      this.sizes.push(writeCountOf(bytes));
+      const command = decodeCommand(bytes);
+      this.sizes.push(command.op === 'shared' ? command.writes.length : 1);
       this.#open.push(() => {
-        const command = decodeCommand(bytes);
         const code = this.refusal(command);
         if (code !== null) return answer({ ok: false, error: { code, message: '' } });
         const entry = this.bench.meta();

@@ -78,6 +78,18 @@ const put: Command = {
 const all = { key: text('a'), end: text('z') };
 const deletion: Command = { op: 'deleteRange', tag: null, ...all, prevKv: false };
 
+test('a shared entry passes only if each write does, and otherwise reserves nothing', () => {
+  const stage = new Stage({ total: mebibyte, heap: 10_000 });
+  const toNewStreams = (count: number): Command => {
+    const append = { op: 'append', tag: null, records: [text('r')] } as const;
+    const writes = Array.from({ length: count }, (_, at) => ({ ...append, stream: `s${at}` }));
+    return { op: 'shared', writes };
+  };
+  assert.is(stage.validate(toNewStreams(9)), 'STATE_FULL');
+  assert.is(stage.validate(toNewStreams(2)), null);
+  assert.is(stage.validate(toNewStreams(2)), 'STATE_FULL');
+});
+
 test('it is told from four fifths on; at the bound only what frees passes', () => {
   const stage = new Stage({ total: mebibyte, heap: mebibyte });
   const { bench, quota, log } = stage;

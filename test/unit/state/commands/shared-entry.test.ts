@@ -18,7 +18,7 @@ import type {
   Reply,
   SharedWrite,
 } from '../../../../src/state/commands/commands.js';
-import { encodeShared, writeCountOf } from '../../../../src/state/commands/shared-entry.js';
+import { encodeShared } from '../../../../src/state/commands/shared-entry.js';
 import type { Machine } from '../../../../src/state/machine.js';
 import { machineVersions } from '../../../../src/state/versions.js';
 import { sample } from '../../../soak.js';
@@ -171,7 +171,6 @@ test('a shared entry needs version 2, and is made of the bytes of its writes', (
   const entry = { op: 'shared', writes: [put, put, put] } as const;
   const bytes = encodeShared(entry.writes.map(encodeCommand));
   assert.equal(bytes, encodeCommand(entry));
-  assert.equal([writeCountOf(bytes), writeCountOf(encodeCommand(put))], [3, 1]);
   assert.is(machineVersions.neededBy(entry), 2);
 });
 
