@@ -78,7 +78,9 @@ export class WriteRates {
 }
 
 function putsKeys(command: Command): boolean {
-  return operationsOf(command).some(addsKey);
+  // `putEach` is no operation of a transaction. If it escaped the rate here, this server would
+  // apply puts that a server of release 0.1.0 rejects.
+  return command.op === 'putEach' || operationsOf(command).some(addsKey);
 }
 
 function keyOf(user: string): string {

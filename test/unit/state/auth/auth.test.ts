@@ -148,6 +148,23 @@ test('of puts that share an entry, only those without a permission are rejected'
   assert.equal(outcomes, ['put', 'PERMISSION_DENIED', 'put']);
 });
 
+test("a user's write rate limits puts alike, in whichever command a server sends them", () => {
+  const bench = new Users({ access: 'write', ...range('a') }).enable();
+  bench.change({ kind: 'setLimits', user: 'ann', limits: { storedBytes: 1_000_000 } });
+  const { index: session } = bench.apply({ op: 'registerCaller', caller: bench.ann });
+  const tag = { session, sequence: 1, acknowledgedBelow: 1 };
+  const large = { ...put('a'), value: new Uint8Array(500_000) };
+  while (tag.sequence < 20 && outcome(bench.apply({ ...large, tag })) === 'put') tag.sequence += 1;
+  const shared = bench.apply({ op: 'shared', writes: [{ ...put('a'), tag }] });
+  const replies = [
+    ...(shared.kind === 'shared' ? shared.replies : []),
+    bench.apply({ ...put('a'), tag }),
+    // Servers of release 0.1.0 send this command, and reject it when they apply the same log.
+    bench.apply({ op: 'putEach', tag, puts: [put('a'), put('a')] }),
+  ];
+  assert.equal(replies.map(outcome), ['OVERLOADED', 'OVERLOADED', 'OVERLOADED']);
+});
+
 test('each write of a shared entry has the permissions of its own session', () => {
   const bench = new Users({ access: 'write', ...range('a') }).enable();
   const { index: ann } = bench.apply({ op: 'registerCaller', caller: bench.ann });
