@@ -121,6 +121,10 @@ export class ServerSession {
     },
     senderLimits,
   );
+  /** The final errors that came while their writes were being sent, and that the sender does not
+   * know yet. Each error ends its round, so a full leader would reject only one write in a round,
+   * and a deletion would wait for seconds behind thousands of such writes. */
+  readonly #rejections: (readonly [Write, ErrorInfo])[] = [];
   #bytes = 0;
   #isRegistering = false;
   /** How long to pause before the failed writes are repeated, milliseconds. */
@@ -197,6 +201,7 @@ export class ServerSession {
     this.#failExpired();
     if (this.#sender.session !== 0) this.#sender.pump();
     else if (this.#waiting.length > 0) this.#register();
+    for (const [write, error] of this.#rejections.splice(0)) this.#sender.failed(write, error);
   }
 
   /** Fails the queued writes whose deadline has passed before they were sent. */
@@ -234,7 +239,13 @@ export class ServerSession {
     else if (write.wasSent) bytes = Uint8Array.from(bytes);
     write.wasSent = true;
     retag(bytes, tag);
-    this.#replica.execute(bytes, (outcome) => this.#answered(write, outcome));
+    let isSending = true;
+    this.#replica.execute(bytes, (outcome) => {
+      if (isSending && !outcome.ok && !transientCodes.has(outcome.error.code)) {
+        this.#rejections.push([write, outcome.error]);
+      } else this.#answered(write, outcome);
+    });
+    isSending = false;
   }
 
   #answered(write: Write, outcome: CommandOutcome): void {

@@ -47,6 +47,8 @@ class World {
   readonly #rng: Rng;
   #sessionId = 0;
   mostUnderWay = 0;
+  /** While it is true, the replica rejects each command within the call, as a full leader does. */
+  isFull = false;
   /** What the replica was given, and a copy. A log keeps these bytes. */
   readonly #commands: (readonly [Uint8Array, Buffer])[] = [];
   readonly #underWay: (() => void)[] = [];
@@ -107,6 +109,7 @@ class World {
       answer({ ok: true, value, entry: value });
     };
     this.#commands.push([bytes, Buffer.from(bytes)]);
+    if (this.isFull) return fail('DISK_FAILED');
     const fault = this.#draw();
     // Errors may come within the call.
     if (fault === 'STATE_FULL' && this.#rng.below(2) === 0) return fail(fault);
@@ -173,6 +176,19 @@ test('a rejected write does not fail the writes around it', () => {
   world.run(500);
   world.check('rejections');
   assert.equal([...new Set(codesOf(world))].sort(), ['STATE_FULL', 'ok']);
+});
+
+test('thousands of writes that are rejected within the call do not hold up the next one', () => {
+  const world = new World(1, [], 0);
+  world.write();
+  for (let step = 0; step < 2; step++) world.step(1);
+  world.isFull = true;
+  for (let count = 0; count < 3000; count++) world.write();
+  for (let step = 0; step < 5; step++) world.step(1);
+  world.isFull = false;
+  world.write();
+  world.step(1);
+  assert.equal(codesOf(world), ['ok', ...Array(3000).fill('DISK_FAILED'), 'ok']);
 });
 
 test('writes are given up after seven seconds', () => {
