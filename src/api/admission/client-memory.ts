@@ -175,6 +175,12 @@ export class ClientMemory {
     return sizes.reduce((sum, size) => sum + size, this.#writesBytes);
   }
 
+  /** Whether the writes that this server repeats for clients fill half of their room. Clients that
+   * can be slowed down should then wait, before `tryReserveWrite` fails. */
+  get hasManyWrites(): boolean {
+    return this.#writesBytes > this.authenticated.transit.limit / 2;
+  }
+
   /** Reserves the memory of a write that this server repeats for a client. Such writes take room
    * from all clients, whose next large requests then wait.
    * @returns false: these writes alone fill the room, and nothing was reserved */

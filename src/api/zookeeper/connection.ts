@@ -360,6 +360,8 @@ export class Connection implements Reader, Renewed {
     const phase = this.#phase;
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
     if (this.#isChecking || this.#isDelayed || this.#open.isFull) return false;
+    // A write without memory would close the connection, so it waits for the connection's last one.
+    if (this.#open.writes > 0 && this.host.deps.memory.hasManyWrites) return false;
     // No request may follow an unanswered expensive read. Reads between two writes are answered
     // while the state machine applies entries, so many expensive reads would block it.
     if (this.#isLastHeavy && this.#open.length > 0) return false;

@@ -340,6 +340,17 @@ test('the memory of all connections is limited, and only one without progress is
   assert.is(heldBytes(stage), 0);
 });
 
+test('when the small writes of many clients exceed the memory, they wait and all succeed', () => {
+  const stage = new FrontStage({ memoryBytes: 1_000_000 });
+  const clients = Array.from({ length: 20 }, () => stage.one.connect());
+  const answers: Answer[] = [];
+  for (const client of clients) {
+    for (let count = 0; count < 60; count++) client.send(set('/'), (one) => answers.push(one));
+  }
+  stage.clock.settle();
+  assert.equal([answers.length, [...new Set(errorsOf(answers))]], [1200, [0]]);
+});
+
 test('reads between two writes are all answered, however large they become', () => {
   const stage = new FrontStage();
   const client = stage.one.connect();
