@@ -80,6 +80,11 @@ function expectedReads({ calls }: Reader): number {
   return Math.max(1, calls);
 }
 
+/** Whether a socket has brought a full read since its last start. */
+function hasReadFully({ valve, bytesBefore }: Reader): boolean {
+  return valve.bytesRead() - bytesBefore >= fullReadBytes;
+}
+
 /** The sockets of all clients of one server. */
 export class ReadTurns {
   readonly #clock: Clock;
@@ -146,9 +151,9 @@ export class ReadTurns {
     if (this.#perTurn === null) return;
     this.#stop(reader, nowMillis);
     reader.calls += 1;
-    // Within the budget, a socket is read to its end, and its valve is closed after the turn. With
-    // TLS, one read may bring only a few of the waiting calls, and the rest would seem new.
-    if (isBurst) reader.valve.stop();
+    // A socket is read to its end, or in a burst until it has brought a full read. With TLS, one
+    // read brings only a few of the waiting calls, and after a short read the rest would seem new.
+    if (isBurst && hasReadFully(reader)) reader.valve.stop();
     this.#unclosed.set(reader, !isBurst);
     // Node may have started a stopped socket by itself. Its calls are old all the same.
     reader.unreadMillis = Math.max(reader.unreadMillis, nowMillis - reader.sinceMillis);
@@ -201,7 +206,7 @@ export class ReadTurns {
     reader.unreadMillis = 0;
     if (isStopped && reader.isUnread) return;
     reader.isUnread = false;
-    reader.hasMore = isStopped && reader.valve.bytesRead() - reader.bytesBefore >= fullReadBytes;
+    reader.hasMore = isStopped && hasReadFully(reader);
     if (!reader.isStale || reader.hasMore) return;
     reader.isStale = false;
     reader.sinceMillis = nowMillis;

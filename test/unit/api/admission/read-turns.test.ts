@@ -13,7 +13,8 @@ import { FakeClock } from '../../../support/fake-clock.js';
 /** The costs of a call, milliseconds, so a server takes 1,000 calls a second. */
 const cost = { read: 0.35, serve: 0.65 };
 const callBytes = 256;
-const callsPerRead = (64 * 1024) / callBytes;
+/** The most bytes of one read. With TLS, Node reads into smaller buffers. */
+const readBytes = { plain: 64 * 1024, tls: 16 * 1024 };
 const timeoutMillis = 5000;
 
 class Client {
@@ -46,6 +47,11 @@ class Server {
   /** How many calls were served within their time limit, and how many later. */
   inTime = 0;
   late = 0;
+  readonly #callsPerRead: number;
+
+  constructor(kind: keyof typeof readBytes = 'plain') {
+    this.#callsPerRead = readBytes[kind] / callBytes;
+  }
 
   connect(count: number, isUrgent = false): readonly Client[] {
     const clients = Array.from({ length: count }, () => new Client(this.memory, isUrgent));
@@ -84,7 +90,7 @@ class Server {
   }
 
   #read(client: Client): void {
-    const calls = client.unread.splice(0, callsPerRead);
+    const calls = client.unread.splice(0, this.#callsPerRead);
     client.bytesRead += calls.length * callBytes;
     for (const sentAt of calls) {
       this.memory.reads.read(client.reader);
@@ -119,12 +125,14 @@ test('a burst on all sockets is read in short turns, and completely', () => {
   assert.not(server.clients.some(({ isStopped }) => isStopped));
 });
 
-for (const [factor, share] of [
-  [2, 0.8],
-  [5, 0.7],
+for (const [factor, share, kind] of [
+  [2, 0.8, 'plain'],
+  [5, 0.7, 'plain'],
+  [2, 0.8, 'tls'],
+  [5, 0.7, 'tls'],
 ] as const) {
-  test(`at ${factor} times the capacity, most of it is of use, and renewals are read`, () => {
-    const server = new Server();
+  test(`${kind}: at ${factor} times the capacity, most is of use, and renewals are read`, () => {
+    const server = new Server(kind);
     const [holders, modest] = [server.connect(5, true), server.connect(5)];
     const load = [server.connect(200), factor * 1000] as const;
     server.run(10, [holders, 50], [modest, 1], load);
@@ -150,6 +158,18 @@ test('stale sockets are read while the overload lasts, and are empty soon after 
   server.run(30);
   assert.not(clients.some(({ isStopped, unread }) => isStopped || unread.length > 0));
 });
+
+for (const kind of ['plain', 'tls'] as const) {
+  test(`${kind}: the calls that a flood has left unread are not served late`, () => {
+    const server = new Server(kind);
+    const clients = server.connect(100);
+    const unread = (): number => clients.reduce((sum, client) => sum + client.unread.length, 0);
+    server.run(30, [clients, 2000]);
+    assert.ok(unread() > 10_000, `${unread()} calls are unread`);
+    server.run(30);
+    assert.equal([unread(), server.late], [0, 0]);
+  });
+}
 
 test('one connection with all the load is read on, and leaves room for the others', () => {
   const server = new Server();
