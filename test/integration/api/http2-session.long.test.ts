@@ -195,7 +195,9 @@ test('5,000 cancelled calls are no flood, and cause GOAWAY only before Node 22.1
     session.on('goaway', (code) => codes.push(code));
     const others = Array.from({ length: 5000 }, () => session.request(batchHeaders));
     for (const one of [session, stream, ...others]) one.on('error', () => undefined);
-    await within(60_000, 'the calls', Promise.all(others.map((one) => once(one, 'response'))));
+    // The first messages are awaited too. In Node 24, this client would give up its connection
+    // if too many of them arrived for calls that it has cancelled.
+    await within(60_000, 'the calls', Promise.all(others.map((one) => once(one, 'data'))));
     for (const one of others) one.destroy();
     await until('their memory is free', () => memory.usage().used < 10_000);
     const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
