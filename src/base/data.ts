@@ -65,7 +65,7 @@ export interface DeleteRangeResult {
   readonly prevKvs: readonly KeyValue[];
 }
 
-/** The keys of a range, as the bytes of a repeated field of a protobuf message. */
+/** The keys of a range, as the bytes of a repeated field of a protobuf message. @internal */
 export interface EncodedKeys {
   readonly parts: readonly Uint8Array[];
   readonly count: number;
@@ -77,7 +77,7 @@ export interface EncodedKeys {
 export interface RangeResult {
   readonly kind: 'range';
   readonly keys: readonly KeyValue[];
-  /** The keys of a range with `RangeOp.encodeAs`. `keys` is then empty. */
+  /** The keys of a range with `RangeOp.encodeAs`. `keys` is then empty. @internal */
   readonly encoded?: EncodedKeys;
   /** True if more keys match than the result contains. */
   readonly more: boolean;
