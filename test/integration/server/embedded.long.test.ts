@@ -181,8 +181,9 @@ test('nothing of a server keeps a program from ending once it has stopped', asyn
     `import { createServer } from './src/server/embed.ts';`,
     `const server = await createServer(${JSON.stringify({ ...place, mdns: false })});`,
     `await server.stop();`,
-    // Runs only if something else keeps the program alive for so long.
-    `setTimeout(() => console.log('still here'), 900).unref();`,
+    // Runs only if something else keeps the program alive for so long. Two timers of libp2p
+    // run for up to 1.25 s after a stop.
+    `setTimeout(() => console.log('still here'), 2500).unref();`,
   ];
   assert.equal(await script(...lines), [0, '']);
 });
