@@ -120,10 +120,12 @@ export class GuestWork {
   }
 
   /** Reads at a server that has long had no leader. The read may only succeed at another server, or
-   * after the outage. */
+   * after the outage. A server that was cut off before authentication was turned on cannot know of
+   * that, and has only data that was open to all. */
   #visitIfCutOff({ address, server }: SimHost, clusterId: string): void {
     const isCutOff = () => (server?.replica?.leaderless()?.millis ?? 0) >= cutOffMillis;
-    if (!isCutOff() || this.#visited.has(address)) return;
+    const hasUsers = server?.replica?.auth?.state.tokenKey != null;
+    if (!hasUsers || !isCutOff() || this.#visited.has(address)) return;
     this.#visited.add(address);
     const client = this.#client(this.#processes[1], clusterId, [address]);
     const read = client.range(name, { consistency: 'stale', timeoutMillis: 1000 });
