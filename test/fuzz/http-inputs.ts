@@ -22,6 +22,7 @@ import {
   preface,
   u32,
 } from '../support/api/http2-frames.js';
+import { FakeClock } from '../support/fake-clock.js';
 import { type Chance, joined } from './chance.js';
 
 /** Stands for any object. Only the descriptions of the methods are used. */
@@ -29,8 +30,8 @@ const anything: unknown = new Proxy(() => undefined, {
   get: (_, name) => (name === Symbol.toPrimitive ? () => 1 : anything),
   apply: () => anything,
 });
-const parts = ['replica', 'session', 'local', 'authorizer', 'clock'];
-const backend: unknown = Object.fromEntries(parts.map((name) => [name, anything]));
+const parts = ['replica', 'session', 'local', 'authorizer'].map((name) => [name, anything]);
+const backend: unknown = { ...Object.fromEntries(parts), clock: new FakeClock() };
 const apis = apisOf(anything as ServerConfig, backend as Backend, () => null, anything as never);
 
 const methods = new Map<string, Method>(

@@ -3,6 +3,7 @@
  * that is damaged, and not to a disk that has room only for the rows.
  */
 
+// runs alone: another test's mount namespace would keep the disk that has lost its power
 // time limit: 400 s
 
 import * as fs from 'node:fs';
