@@ -225,26 +225,34 @@ export class DiskAlarm {
     const now = clock.monotonicMillis();
     this.#checkAt = now + checkMillis;
     const status = core.status();
-    const { configuration } = status;
+    const { full, isBlocking } = this.#fullVoters(status);
+    if (isBlocking) this.#blockedAt ??= now;
+    else this.#blockedAt = null;
+    if (this.#leads) this.#limitCommands(status, full);
+  }
+
+  /** The voters with full disks, and whether they keep every majority from writing. */
+  #fullVoters({ configuration }: CoreStatus) {
     const full = configuration.members.filter(
       (member) => isVoter(configuration, member.id) && this.#isFull(member),
     );
     const hasSpace = (voter: MemberId): number => Number(!full.some(({ id }) => id === voter));
-    if (quorumIndex(configuration, { indexOf: hasSpace }) > 0) this.#blockedAt = null;
-    else this.#blockedAt ??= now;
-    if (this.#leads) this.#limitCommands(status, full);
+    return { full, isBlocking: quorumIndex(configuration, { indexOf: hasSpace }) === 0 };
   }
 
   // ---- as a leader ----
 
   #limitCommands(status: CoreStatus, full: readonly MemberInfo[]): void {
-    const { clock, requests } = this.#deps;
+    const { clock, core, requests } = this.#deps;
     const { commit, lastIndex } = status;
     if (commit > this.#commit || commit === lastIndex) {
       this.#commit = commit;
       this.#committedAt = clock.monotonicMillis();
     }
     requests.rejectCommands(this.#error(full), (command) => {
+      // The status shows at once that the others have space again. Until the next check, a client
+      // that has waited for that would be rejected.
+      if (this.#shortage === null && !this.#fullVoters(core.status()).isBlocking) return true;
       return this.#mayFree() && this.#helpsToFree(command) && this.#accept(command.length);
     });
   }

@@ -104,6 +104,22 @@ test('a leader takes no commands when no majority of either set has space', () =
   assert.is(stage.rejected?.code, 'DISK_FAILED', 'the old voters cannot write');
 });
 
+test('a leader takes commands as soon as it hears that a majority has space again', () => {
+  const stage = new Stage();
+  const write = encodeCommand({
+    op: 'append',
+    tag: null,
+    stream: 's',
+    records: [Uint8Array.of(1)],
+  });
+  stage.alarm.roleChanged(true);
+  for (const id of [2, 3]) stage.full.add(peerOf(stage, id));
+  stage.pass(600);
+  assert.not(stage.passes(write));
+  stage.full.delete(peerOf(stage, 2));
+  assert.ok(stage.passes(write));
+});
+
 test('a full member is deaf to commands, and hears all else', () => {
   const stage = new Stage();
   const append = (entries: Message & { type: 'append' }): boolean => stage.alarm.admits(entries);
