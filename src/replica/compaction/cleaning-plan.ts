@@ -6,6 +6,7 @@
  * Invariant: a file is copied only if the copy halves its size, or if the file becomes at most half
  * of the new file, or if it is tiny. So the cleaner writes little more than it frees, and merging
  * copies a record at most seven times. When nothing is left to do, each file is at least half full.
+ * A segment as the log wrote it is never copied while more than half of it is needed.
  */
 
 /** The most files that are merged in one copy. Their disk space is freed only when the whole copy
@@ -24,6 +25,9 @@ export interface MeasuredFile {
   /** The expected length of a copy with only the file's retained records, bytes; Infinity if the
    * file must not be copied. */
   readonly liveBytes: number;
+  /** Whether the log itself wrote the file. Its segments grow with the data, so only a few dozen
+   * are short, and merging those would write all of the first gigabyte several times. */
+  readonly isOriginal: boolean;
 }
 
 /** The limits of one copy. */
@@ -53,6 +57,7 @@ export function planCleaning<File extends MeasuredFile>(
       // Merged files must fit into a segment. A single file is exempt, because it may date from a
       // time when segments were larger, and could otherwise never be cleaned.
       if (liveBytes > bytesMax || (at > 0 && liveBytes > segmentBytes)) break;
+      if (file.isOriginal && !isSparse(file)) break;
       if (!isSparse(file)) largestDense = Math.max(largestDense, file.liveBytes);
       const isWorthIt =
         at === 0 ? isSparse(file) : largestDense <= Math.max(tinyBytes, liveBytes / 2);

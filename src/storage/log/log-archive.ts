@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.js';
 import { firstIndex } from '../../base/collections/search.js';
 import type { Index } from '../../raft/types.js';
 import { type Disk, type DiskError, inSequence, type ResultDone, stepsOf } from '../disk/disk.js';
-import type { ArchivedSegment } from '../segments/manifest.js';
+import { type ArchivedSegment, foreignSegmentsFrom } from '../segments/manifest.js';
 import { segmentPath } from '../segments/segment-files.js';
 import type { SegmentIndex, SegmentRange } from '../segments/segment-index.js';
 import { scanArchived } from '../segments/segment-scan.js';
@@ -71,7 +71,12 @@ export class LogArchive {
       });
     });
     inSequence(steps, () => {
-      done(ranges.map((range) => ({ ...range, bytes: this.#sizes.get(range) ?? 0 })));
+      const fileOf = (range: ArchivedSegment): ArchiveFile => ({
+        ...range,
+        bytes: this.#sizes.get(range) ?? 0,
+        isOriginal: range.segmentId < foreignSegmentsFrom,
+      });
+      done(ranges.map(fileOf));
     });
   }
 

@@ -124,6 +124,8 @@ export interface ArchiveFile extends IndexRange {
   readonly segmentId: number;
   /** The size of the file, bytes; 0 if the size cannot be read. */
   readonly bytes: number;
+  /** Whether the file was a segment of this log, and is neither a copy nor from another server. */
+  readonly isOriginal: boolean;
   /** Set only if the file was made by copying the remaining records of older files: the estimated
    * bytes of its records at that time. */
   readonly recordBytes?: number;

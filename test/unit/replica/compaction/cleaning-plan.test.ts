@@ -19,12 +19,13 @@ for (const liveBytes of [1000, 100_000, 2 * mebibyte, 20 * mebibyte]) {
     const files: MeasuredFile[] = [];
     let written = 0;
     for (let i = 0; i < segments; i++) {
-      files.push({ bytes: segmentBytes, liveBytes });
+      files.push({ bytes: segmentBytes, liveBytes, isOriginal: true });
       for (let plan = planCleaning(files, limits); plan.length > 0; ) {
         const bytes = plan.reduce((sum, file) => sum + file.liveBytes, 0);
         files.splice(files.indexOf(plan[0] as MeasuredFile), plan.length, {
           bytes,
           liveBytes: bytes,
+          isOriginal: false,
         });
         written += bytes;
         plan = planCleaning(files, limits);
@@ -36,8 +37,20 @@ for (const liveBytes of [1000, 100_000, 2 * mebibyte, 20 * mebibyte]) {
   });
 }
 
+test('the short segments of a young log are copied only when they are sparse', () => {
+  const original = (liveBytes: number) => ({ bytes: 4 * mebibyte, liveBytes, isOriginal: true });
+  const full = Array.from({ length: 8 }, () => original(4 * mebibyte));
+  assert.equal(planCleaning(full, limits), []);
+  const trimmed = [original(1000), original(2000)];
+  assert.equal(planCleaning([...full, ...trimmed, ...full], limits), trimmed);
+});
+
 test('on a full disk, the sparsest file is copied alone', () => {
-  const files = [5000, 100, 900].map((liveBytes) => ({ bytes: segmentBytes, liveBytes }));
+  const files = [5000, 100, 900].map((liveBytes) => ({
+    bytes: segmentBytes,
+    liveBytes,
+    isOriginal: true,
+  }));
   assert.equal(planCleaning(files, { ...limits, isDiskFull: true }), [files[1]]);
   assert.equal(planCleaning(files, limits), files);
 });
