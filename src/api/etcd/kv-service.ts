@@ -13,7 +13,12 @@ import { encode } from '../../proto/protobuf.js';
 import type { KeysRead } from '../../replica/api.js';
 import { action, toWrite } from '../../state/commands/auth-commands.js';
 import { needOf } from '../../state/commands/built-commands.js';
-import { isReadOnly, type KeyOp, type RangeOp } from '../../state/commands/key-commands.js';
+import {
+  encodedAs,
+  isReadOnly,
+  type KeyOp,
+  type RangeOp,
+} from '../../state/commands/key-commands.js';
 import type { Handlers } from '../auth/guarded-calls.js';
 import { replyOf } from '../common/api.js';
 import { whileOpen } from '../grpc/methods.js';
@@ -46,7 +51,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
     range: {
       rule: (request) => needOf(rangeOp(request)),
       handle: (request, call) => {
-        const op = { ...rangeOp(request), encodeAs: keyFields };
+        const op = encodedAs(keyFields, rangeOp(request));
         const answer = orFail(call, ({ revision, result: read }: KeysRead) => {
           const result = replyOf(read, 'range');
           const header = context.header(revision);
@@ -112,7 +117,7 @@ function rangeStreamMethod(context: EtcdContext, longRanges: LongRanges): KV['ra
   return {
     rule: (request) => needOf(rangeOp(request)),
     handle: (request, call) => {
-      const op = { ...rangeOp(request), encodeAs: keyFields };
+      const op = encodedAs(keyFields, rangeOp(request));
       if (op.sortBy !== 'key' || op.descending) return call.fail(etcdErrors.sortedStream);
       if (op.minModRevision || op.maxModRevision || op.minCreateRevision || op.maxCreateRevision) {
         return call.fail(etcdErrors.filteredStream);

@@ -41,66 +41,96 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
 
 /** Builds the `ReplicaApi` through which the protocol front ends use this server's replica. */
 export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
-  const { replica, peers } = deps;
-  return {
-    ...localReads(deps),
-    ...subscriptions(deps.changes),
-    ...reports(deps),
+  const methods = {
     execute: (command, answer) => execute(deps, command, answer),
     operate: (request, answer) => deps.operator.perform(request, answer),
     onMemberRequest: (name, serve) => void deps.control.memberMethods.set(name, serve),
     askMember: (...args) => deps.control.askMember(...args),
-    get clusterId() {
-      return peers.self.clusterId;
-    },
-    get memberId() {
-      return peers.self.memberId;
-    },
-    get term() {
-      return replica()?.durableTerm ?? 0;
-    },
-    get appliedIndex() {
-      return replica()?.machine.appliedIndex ?? 0;
-    },
-    get revision() {
-      return replica()?.machine.revision ?? 0;
-    },
-    get auth() {
-      return replica()?.machine.auth ?? null;
-    },
-    get znodes() {
-      const now = replica();
-      return now?.stopped === null ? now.machine.znodes : null;
-    },
-    get isStateFull() {
-      return replica()?.quota.isFull === true;
-    },
-    get isBehindSnapshot() {
-      return (replica()?.snapshots.receiver.acceptedIndex ?? 0) > this.appliedIndex;
-    },
-    get isBehindJoin() {
-      return replica()?.isBehindJoin === true;
-    },
-    get isApplying() {
-      return replica()?.isApplying === true;
-    },
-    get isDrained() {
-      const { members = [] } = replica()?.core.configuration ?? {};
-      return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);
-    },
-    get isStopping() {
-      return deps.isStopping();
-    },
-    get state() {
-      return replica()?.machine ?? null;
-    },
-    get longOutages() {
-      return deps.leaders.longOutages;
-    },
-    get isEarly() {
-      return deps.isEarly();
-    },
-  };
+    ...localReads(deps),
+    ...subscriptions(deps.changes),
+    ...reports(deps),
+  } satisfies Partial<ReplicaApi>;
+  return Object.assign(new CurrentValues(deps), methods);
+}
+
+/** The properties of `ReplicaApi`, which each request reads. Getters in an object literal would be
+ * several times slower, because V8 keeps such an object as a dictionary. */
+class CurrentValues {
+  readonly #deps: ReplicaApiDeps;
+
+  constructor(deps: ReplicaApiDeps) {
+    this.#deps = deps;
+  }
+
+  get #replica(): Replica | null {
+    return this.#deps.replica();
+  }
+
+  get clusterId() {
+    return this.#deps.peers.self.clusterId;
+  }
+
+  get memberId() {
+    return this.#deps.peers.self.memberId;
+  }
+
+  get term() {
+    return this.#replica?.durableTerm ?? 0;
+  }
+
+  get appliedIndex() {
+    return this.#replica?.machine.appliedIndex ?? 0;
+  }
+
+  get revision() {
+    return this.#replica?.machine.revision ?? 0;
+  }
+
+  get auth() {
+    return this.#replica?.machine.auth ?? null;
+  }
+
+  get znodes() {
+    const replica = this.#replica;
+    return replica?.stopped === null ? replica.machine.znodes : null;
+  }
+
+  get isStateFull() {
+    return this.#replica?.quota.isFull === true;
+  }
+
+  get isBehindSnapshot() {
+    return (this.#replica?.snapshots.receiver.acceptedIndex ?? 0) > this.appliedIndex;
+  }
+
+  get isBehindJoin() {
+    return this.#replica?.isBehindJoin === true;
+  }
+
+  get isApplying() {
+    return this.#replica?.isApplying === true;
+  }
+
+  get isDrained() {
+    const { members = [] } = this.#replica?.core.configuration ?? {};
+    return members.some(({ id, drained }) => drained === true && id === this.memberId);
+  }
+
+  get isStopping() {
+    return this.#deps.isStopping();
+  }
+
+  get state() {
+    return this.#replica?.machine ?? null;
+  }
+
+  get longOutages() {
+    return this.#deps.leaders.longOutages;
+  }
+
+  get isEarly() {
+    return this.#deps.isEarly();
+  }
 }
 
 function execute(

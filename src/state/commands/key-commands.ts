@@ -144,6 +144,12 @@ export interface RangeOp extends KeyRange {
   readonly encodeAs?: KeyFields;
 }
 
+/** Asks for the keys of a range as protobuf. */
+export function encodedAs(encodeAs: KeyFields, op: RangeOp): RangeOp {
+  // A property after the spread would make V8 create a new shape for each request.
+  return op.end === null ? op : { encodeAs, ...op };
+}
+
 /** The field numbers, each from 1 to 15, of a response's list of keys (`list`), and of the message
  * for one key. */
 export type KeyFields = Readonly<Record<'list' | keyof KeyValue, number>>;

@@ -20,6 +20,7 @@ import {
 import { compareBytes } from '../../../state/commands/byte-order.js';
 import type { Reply } from '../../../state/commands/commands.js';
 import {
+  encodedAs,
   isReadOnly,
   type KeyFields,
   type RangeOp,
@@ -71,7 +72,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
           const response = { keys: keys.map(keyValueOf), more, count, revision, currentRevision };
           call.reply(withEncoded(response, encoded?.parts));
         });
-        const op = { ...pageOf(operations.get(request), request), encodeAs: keyFields };
+        const op = encodedAs(keyFields, pageOf(operations.get(request), request));
         backend.replica.readKeys(op, consistencyOf(request), answer, whileOpen(call));
       },
     },
