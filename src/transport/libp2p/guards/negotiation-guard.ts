@@ -33,6 +33,7 @@ import type { NetworkSecret } from '../../network/network-secret.js';
 import { type Admission, admitsDialled } from '../../port/admission.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { socketBelow } from '../patches/socket-below.js';
+import { sendWholeMessages } from '../patches/whole-messages.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
 import { NegotiationReader, startsNegotiation } from './negotiation-reader.js';
 import {
@@ -89,6 +90,7 @@ export class NegotiationGuard {
       // A server that needs a secret greets with a nonce. On a busy machine the nonce may have
       // arrived already, and the dial must still fail with the advice about the secret.
       if (early === secretErrors.wanted || early === accountErrors.refused) throw new Error(early);
+      sendWholeMessages(connection);
       return connection;
     },
   });
