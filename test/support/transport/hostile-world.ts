@@ -101,10 +101,12 @@ export function rawConnection(server: Server): { socket: Socket; ended: Promise<
   return { socket, ended };
 }
 
-/** A libp2p node with a key of its own, connected to the victim. */
+/** A libp2p node with a key of its own, connected to the victim.
+ * @param onStream gets the streams that the victim opens */
 export async function intruder(
   victim: Server,
   encrypter = noise(),
+  onStream: (stream: Stream) => void = () => undefined,
 ): Promise<{ node: Libp2p; connection: Connection }> {
   const node = await createLibp2p({
     transports: [tcp()],
@@ -115,7 +117,7 @@ export async function intruder(
   });
   intruders.push(node);
   for (const channel of ['control', 'consensus', 'forward', 'gossip']) {
-    await node.handle(`/quorate/${channel}/1`, () => undefined);
+    await node.handle(`/quorate/${channel}/1`, onStream);
   }
   const address = multiaddr(`/ip4/127.0.0.1/tcp/${portOf(victim)}`);
   return { node, connection: await node.dial(address) };

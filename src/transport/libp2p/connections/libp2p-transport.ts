@@ -116,6 +116,8 @@ class LibP2pTransport implements Transport, UsageSource {
   /** Our state for each connection to a peer, by its second libp2p connection, which carries the
    * channels with large frames. */
   readonly #byBulk = new Map<Connection, PeerConnection>();
+  /** Connections that must not be used again. That of a rejected peer stays open for a moment. */
+  readonly #ended = new WeakSet<Connection>();
   readonly #acceptor: ClientAcceptor;
   readonly #runId: string | undefined;
   readonly #greetings: Greetings | undefined;
@@ -420,11 +422,11 @@ class LibP2pTransport implements Transport, UsageSource {
   }
 
   /** Finds or creates the `PeerConnection` for a libp2p connection. Returns null if the connection
-   * is closed already, or the transport is stopping. */
+   * has ended already, or the transport is stopping. */
   #adopt(connection: Connection): PeerConnection | null {
     const known = this.#connections.get(connection) ?? this.#byBulk.get(connection);
     if (known !== undefined) return known;
-    if (this.#stopping || connection.status !== 'open') return null;
+    if (this.#stopping || connection.status !== 'open' || this.#ended.has(connection)) return null;
     this.#gate.used(connection);
     const socket = socketOf(connection);
     this.#reachedBy(socket);
@@ -534,6 +536,7 @@ class LibP2pTransport implements Transport, UsageSource {
       ended: (reason) => {
         const ended = adopted();
         this.#connections.delete(connection);
+        this.#ended.add(connection);
         this.#gossip?.ended(connection);
         this.#log.debug({ peer, reason }, 'connection ended');
         link.remove(ended);

@@ -4,7 +4,7 @@
  *
  *  1. Both sides open `control` and send `handshake` as its first frame.
  *  2. Each side checks the other's handshake, at once or when copy-detector.ts admits its run. It
- *     replies `accepted`, or `rejected` with the reason, and then closes.
+ *     replies `accepted`, or `rejected` with the reason, and then the connection closes.
  *  3. A side that accepted opens the other channels. A side that has accepted and was accepted is
  *     up. Only from then on, frames of the transport's user (its "owner") pass in both directions.
  *  4. The side that dialled opens a second libp2p connection for the channels with large frames,
@@ -23,7 +23,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
-import type { Clock } from '../../../base/clock.js';
+import type { Clock, Timer } from '../../../base/clock.js';
 import { lengthOf } from '../../../base/encoding/join-bytes.js';
 import type { Meters } from '../../../base/metrics/meters.js';
 import { oneLine } from '../../../base/text/one-line.js';
@@ -46,6 +46,10 @@ import { RoundTrip } from './round-trip.js';
 
 /** The longest reason for a rejection that is taken from a peer, bytes. Longer ones are cut. */
 const reasonBytesMax = 512;
+
+/** How long a rejected peer has to read the reason and close, milliseconds. If this side closed at
+ * once, a write of the peer could fail, and end its connection before it has read the reason. */
+const lingerMillis = 500;
 
 /** Length of the random token that proves to which first connection a peer's second connection
  * belongs, bytes. */
@@ -132,8 +136,10 @@ export class PeerConnection implements RunConnection {
   #remoteKeeps = false;
   #weRetired = false;
   #theyRetired = false;
-  /** Why we rejected the other side; null: we have not. The connection closes once this is sent. */
+  /** Why we rejected the other side; null: we have not. The connection ends once this is sent. */
   #rejectReason: string | null = null;
+  /** Closes the libp2p connections of a rejected peer; null: they are not waiting for that. */
+  #linger: Timer | null = null;
   /** The channel `messages` opens only with its first frame. A server of 0.1.0 lacks its protocol,
    * and a stream that fails ends the connection. */
   #hasMessages = false;
@@ -316,11 +322,7 @@ export class PeerConnection implements RunConnection {
     if (this.#ended) return;
     for (const writer of Object.values(this.writers)) writer.flush();
     this.#markEnded(reason);
-    for (const connection of this.#all) {
-      connection
-        .close({ signal: AbortSignal.timeout(this.#deps.options.stopMillisMax) })
-        .catch((error: Error) => abort(connection, error.message));
-    }
+    this.#closeAll();
   }
 
   /** Aborts the connection. */
@@ -332,6 +334,14 @@ export class PeerConnection implements RunConnection {
 
   get #all(): readonly Connection[] {
     return this.#bulk === null ? [this.#connection] : [this.#connection, this.#bulk];
+  }
+
+  #closeAll(): void {
+    for (const connection of this.#all) {
+      connection
+        .close({ signal: AbortSignal.timeout(this.#deps.options.stopMillisMax) })
+        .catch((error: Error) => abort(connection, error.message));
+    }
   }
 
   #signal(signal: Signal): void {
@@ -454,6 +464,8 @@ export class PeerConnection implements RunConnection {
         else owner()?.frames(this.peer, channel, frames);
       },
       signal: (signal) => {
+        // If both sides reject, each would otherwise wait for the other to close.
+        if (signal.$case === 'rejected') this.#stopLingering();
         if (this.#ended) return;
         if (channel === 'control') this.#onSignal(signal);
         else if (signal.$case === 'token') this.#onToken(signal.value, connection);
@@ -462,11 +474,13 @@ export class PeerConnection implements RunConnection {
     });
     this.#readers.set(reader, channel);
     stream.addEventListener('message', ({ data }) => {
-      if (this.#ended) return;
+      if (this.#ended && (channel !== 'control' || this.#linger === null)) return;
       if (connection === this.#connection) this.#receivedAt.first = this.#ageMillis + tickMillis;
       else if (connection === this.#bulk) this.#receivedAt.second = this.#ageMillis + tickMillis;
       const error = reader.read(data);
-      if (error !== null) this.end(`${channel}: ${error}`);
+      if (error === null) return;
+      this.end(`${channel}: ${error}`);
+      this.#stopLingering();
     });
   }
 
@@ -559,12 +573,21 @@ export class PeerConnection implements RunConnection {
     this.#closeIfRejected();
   }
 
-  /** Closes the connection once our rejection of the peer has been written. If our `control` stream
+  /** Ends the connection once our rejection of the peer has been written. If our `control` stream
    * is still in negotiation, this is called again when the stream is open. */
   #closeIfRejected(): void {
     if (this.#rejectReason === null) return;
     this.writers.control.flush();
-    if (this.writers.control.isIdle) this.close(`we rejected it: ${this.#rejectReason}`);
+    if (this.#ended || !this.writers.control.isIdle) return;
+    this.#markEnded(`we rejected it: ${this.#rejectReason}`);
+    this.#linger = this.#deps.clock.after(lingerMillis, () => this.#stopLingering());
+  }
+
+  #stopLingering(): void {
+    if (this.#linger === null) return;
+    this.#linger.cancel();
+    this.#linger = null;
+    this.#closeAll();
   }
 
   #maybeUp(): void {
@@ -584,6 +607,7 @@ export class PeerConnection implements RunConnection {
   }
 
   #onClose(): void {
+    this.#stopLingering();
     if (this.#ended) return;
     this.#markEnded('the connection closed');
     if (this.#bulk !== null) abort(this.#bulk, 'the first connection closed');

@@ -4,9 +4,12 @@
  * nothing was thrown past everyone, and an honest peer is still linked.
  */
 
+import { setTimeout } from 'node:timers/promises';
+import { noise } from '@libp2p/noise';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
+import { socketOf } from '../../../../src/transport/libp2p/patches/socket-below.js';
 import { frameKind } from '../../../../src/transport/libp2p/streams/framing.js';
 import { frame, hugeLength, signal } from '../../../support/transport/frames.js';
 import {
@@ -254,6 +257,45 @@ test(
     assert.ok(said > 0, 'nothing was said');
   }),
 );
+
+test(
+  'a rejected peer that writes before it reads gets the reason, and is then disconnected',
+  besiege(async (victim) => {
+    let heard = '';
+    const greeted = Promise.withResolvers<void>();
+    const { node, connection } = await intruder(victim, noise(), (stream) => {
+      stream.addEventListener('message', ({ data }) => {
+        heard += Buffer.from(data.subarray()).toString('latin1');
+        greeted.resolve();
+      });
+    });
+    const control = await connection.newStream('/quorate/control/1');
+    await within(greeted.promise, 'the handshake of the victim');
+    const socket = socketOf(connection).pause();
+    for (let count = 0; count < 4 && control.status === 'open'; count++) {
+      control.send(signal('handshake', bytes('none')));
+      await setTimeout(20);
+    }
+    socket.resume();
+    await within(closeOf(connection), 'the end', 3000);
+    assert.match(heard, 'bad handshake');
+    await node.stop();
+  }),
+);
+
+test('two servers that reject each other give the reason at each of several probes', async () => {
+  const [one, other] = [await startServer('one'), await startServer('other')];
+  try {
+    for (const { owner } of [one, other]) owner.verdict = () => 'another cluster';
+    const [address = ''] = other.transport.addresses();
+    for (let count = 0; count < 5; count++) {
+      const probe = one.transport.probe(address, AbortSignal.timeout(5000));
+      assert.match(await probe.then(() => 'accepted', String), 'another cluster');
+    }
+  } finally {
+    await Promise.all([one.transport.stop(), other.transport.stop()]);
+  }
+});
 
 test(
   'an error with line ends and control characters is told as one line',
