@@ -63,7 +63,8 @@ testWith(...labRequirements, ipv6Stack)(
   inLab(3, async (lab) => {
     await useOnlyIpv6(lab);
     const warning =
-      'mDNS finds nobody: this host has no route for multicast (224.0.0.0/4); add one, or use PEERS';
+      'mDNS finds nobody: this host has no route for multicast (224.0.0.0/4); add one, ' +
+      'unless PEERS names the other servers';
     for (const server of lab.servers) {
       await server.start({ mdns: true, expect: 3, flags: everywhere });
       assert.is((await server.says(warning))['level'], 40);

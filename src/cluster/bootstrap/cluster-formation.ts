@@ -29,6 +29,7 @@ import {
   ClusterDiscovery,
   type ClusterDiscoveryDeps,
   createInsteadAdvice,
+  leaderSetting,
   listenMillis,
 } from '../discovery/cluster-discovery.js';
 import { Seeds } from '../discovery/seeds.js';
@@ -340,7 +341,7 @@ export class ClusterFormation {
       : '';
     return (
       `${waitingFor}; all its peers are empty and wait: if no cluster exists yet, start ` +
-      `one server with --leader (make: LEADER=1)${or}`
+      `one server with ${leaderSetting}${or}`
     );
   }
 

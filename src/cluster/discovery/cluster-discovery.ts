@@ -50,9 +50,11 @@ const unprovenRoundsMax = 6;
 /** The most servers that are queried. Limits the cost of a flood of false mDNS announcements. */
 const serversMax = 256;
 
+/** The setting that creates a cluster, as each way to start a server spells it. */
+export const leaderSetting = '--leader (make: LEADER=1; in a program: leader: true)';
+
 /** What an operator can do about a server that waits for a cluster which it has found. */
-export const createInsteadAdvice =
-  'to create a new one instead, start it with --leader (make: LEADER=1)';
+export const createInsteadAdvice = `to create a new one instead, start it with ${leaderSetting}`;
 
 type Answer = DiscoveryReply['answer'];
 
@@ -167,7 +169,7 @@ export class ClusterDiscovery {
       first.relation === 'missedElsewhere'
         ? `a server named ${name} is missed at another address`
         : `this server may belong to ${this.#choices.length} clusters`;
-    const create = 'to create a new cluster, add --leader (make: LEADER=1)';
+    const create = `to create a new cluster, add ${leaderSetting}`;
     return `a decision: ${why}. ${chooseCluster(this.#choices)}; ${create}`;
   }
 

@@ -119,7 +119,9 @@ function discoveryService(
       const started = withOwnSockets(() => start.call(service));
       // @libp2p/mdns tells only its own logger that it has no port.
       inside.mdns.once('error', ({ code }) => {
-        const event = `mDNS finds nobody: UDP port ${port} is not available; free it, or use PEERS`;
+        const event =
+          `mDNS finds nobody: UDP port ${port} is not available; free it, ` +
+          'unless PEERS names the other servers';
         init.log.warn({ code }, event);
       });
       // @libp2p/mdns reports a peer without the address of the sender, and without our record.
@@ -277,8 +279,8 @@ function warnWithoutMulticast(log: Log): Promise<void> {
         const { code } = error as NodeJS.ErrnoException;
         log.warn(
           { code: code ?? error.message },
-          'mDNS finds nobody: this host has no route for multicast (224.0.0.0/4); add one, or ' +
-            'use PEERS',
+          'mDNS finds nobody: this host has no route for multicast (224.0.0.0/4); add one, ' +
+            'unless PEERS names the other servers',
         );
       }
       socket.close();
