@@ -42,9 +42,10 @@ async function write(cluster: ShippedCluster, text: string) {
   return { revision, timeMillis, contents };
 }
 
+/** Damages gzip's checksum. A flipped bit among the compressed bytes may change no content. */
 function flipByte(file: string): void {
   const bytes = fs.readFileSync(file);
-  bytes.writeUInt8(bytes.readUInt8(bytes.length - 12) ^ 1, bytes.length - 12);
+  bytes.writeUInt8(bytes.readUInt8(bytes.length - 6) ^ 1, bytes.length - 6);
   fs.writeFileSync(file, bytes);
 }
 
