@@ -4,7 +4,8 @@
  *
  * Settings, from the environment:
  * ONLY=size,join,memory,restart,puts,deletion,disk,kubernetes,replace; PERCENT of the real sizes
- * and times (100); SYSTEMS=quorate,etcd; ROUNDS (3) of the benchmarks that compare.
+ * and times (100); SYSTEMS=quorate,etcd; ROUNDS (3) of the benchmarks that compare; BASELINE, as in
+ * compare.ts.
  */
 
 import { statfsSync } from 'node:fs';
@@ -15,7 +16,8 @@ import { chosenOf, installedOf, inTurn, introduce } from './contenders.js';
 import type { Contender } from './peers/cluster.js';
 import { etcd } from './peers/etcd-cluster.js';
 import { medianOf } from './points.js';
-import { quorate } from './quorate-cluster.js';
+import { baselineBuild } from './quorate-client.js';
+import { baseline, quorate } from './quorate-cluster.js';
 import { Settings } from './settings.js';
 import { compared } from './store-compared.js';
 import { kubernetes } from './store-kubernetes.js';
@@ -34,7 +36,7 @@ const settings = new Settings(process.env);
 const names = settings.some('ONLY', Object.keys(benchmarks));
 const scale = settings.number('PERCENT', 100) / 100;
 const rounds = settings.whole('ROUNDS', 3);
-const chosen = chosenOf([quorate, etcd], settings);
+const chosen = chosenOf([quorate, etcd, ...(baselineBuild === null ? [] : [baseline])], settings);
 settings.endIfFaulty('bench-store');
 
 await play(names.length * 3_600_000, async (scene) => {
