@@ -18,8 +18,10 @@ process.on('message', async (args) => {
     environment: {},
     hasSecret: false,
   });
+  // Only `quorate etcd` can serve metrics both with and without TLS.
+  const { plainMetrics: _, ...options } = flags;
   // A server without peers would first wait a second for a cluster that has lost it.
-  starting = createServer({ ...flags, leader: flags.peers === undefined, log });
+  starting = createServer({ ...options, leader: flags.peers === undefined, log });
   await (await starting).ended;
   process.send('ended');
 });
