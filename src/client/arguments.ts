@@ -268,7 +268,8 @@ export const takes = {
       since: v.optional(moment),
       key: v.exactOptional(recordKey),
       backwards: v.optional(flag, false),
-      limit: v.optional(count, 1000),
+      // With 0 the server applies the default, and says whether that has cut the result short.
+      limit: v.optional(count, 0),
       bytesMax: v.optional(count, 0),
     }),
   }),

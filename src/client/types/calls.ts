@@ -163,7 +163,8 @@ export interface ReadResult {
    * firstSeq records.
    */
   readonly firstSeq: number;
-  /** False if a size limit cut the result short: continue after the last record. */
+  /** False if a size limit, or the default of `limit`, cut the result short: continue after the
+   * last record. */
   readonly complete: boolean;
 }
 

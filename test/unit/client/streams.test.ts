@@ -167,6 +167,22 @@ test('reads begin anywhere and go both ways', async () => {
   assert.equal([cut.firstSeq, cut.nextSeq, cut.complete], [1, 6, false]);
 });
 
+test('a read is incomplete if a limit that the caller did not give cuts it short', async () => {
+  const { clock, client } = await five();
+  await clock.until(client.appendBatch(Array.from({ length: 996 }, () => 'x')));
+  const rows = [
+    [{}, false],
+    [{ backwards: true }, false],
+    [{ limit: 1000 }, true],
+    [{ from: 2 }, true],
+    [{ from: 1000, backwards: true }, true],
+  ] as const;
+  for (const [options, isComplete] of rows) {
+    const { records, complete } = await clock.until(client.read(options));
+    assert.equal([records.length, complete], [1000, isComplete], JSON.stringify(options));
+  }
+});
+
 test('a read that contradicts itself, or means no time, is rejected here', async () => {
   const { clock, client } = await five();
   const asked = [

@@ -114,7 +114,7 @@ function readMethods(backend: Backend) {
       handle: (request, call) => {
         const range = readRange(request);
         const answer = orFail(call, (read: RecordsRead) => {
-          const isCut = read.records.length === range.limit && range.limit < request.limit;
+          const isCut = range.limit !== request.limit && endsAtLimit(read, range);
           call.reply(isCut ? { ...read, complete: false } : read);
         });
         replica.readRecords(
@@ -190,6 +190,12 @@ function readRange(request: Decoded<v1.ReadRequest>): ReadRange {
     ...(key !== '' && { key: shortText('key', key, recordKeyBytesMax) }),
     ...sameStream(request),
   };
+}
+
+/** Whether a read has stopped at its limit of records, before the end of the stream. */
+function endsAtLimit({ records, firstSeq, nextSeq }: RecordsRead, range: ReadRange): boolean {
+  const endSeq = range.backwards ? firstSeq : nextSeq - 1;
+  return records.length === range.limit && records.at(-1)?.seq !== endSeq;
 }
 
 function sameStream({ streamId }: { readonly streamId: number }): SameStream {
