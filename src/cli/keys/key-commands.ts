@@ -336,7 +336,7 @@ async function printRange(
   };
   for await (const pair of pairs) {
     if (count++ === limit) {
-      warn(`showing only the first ${limit} keys; use --limit for more`);
+      warn(`showing only the first ${limit} keys; raise --limit for more`);
       break;
     }
     const { key, value, modRevision, version } = pair;
