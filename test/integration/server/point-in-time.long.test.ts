@@ -359,6 +359,8 @@ test('a copy of the cluster neither continues its backups, nor is mixed into the
 
 test('a request to restore is carried out by one server, once', async () => {
   await using cluster = await ShippedCluster.start();
+  // The full backup then has this write, so that the first file of the log is not needed.
+  cluster.beforeBackup = () => cluster.client.append('early');
   await write(cluster, 'one');
   const { contents } = await write(cluster, 'two');
   const dataOf = (id: string): string => path.join(cluster.directory, id);
@@ -368,7 +370,7 @@ test('a request to restore is carried out by one server, once', async () => {
   assert.match(await errorOf(request('a', root)), `the lost cluster: ${cluster.folder.location}`);
 
   // A failed restore does not use it up, and it stays with its server.
-  const [file = ''] = await cluster.files('log');
+  const file = String((await cluster.files('log')).at(-1));
   flipByte(file);
   assert.match(await errorOf(request('a')), 'cannot be used');
   flipByte(file);
