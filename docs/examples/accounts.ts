@@ -6,7 +6,7 @@ const [idempotencyKey = '', from = '', to = '', amount = ''] = process.argv.slic
 if (!/^\d+$/.test(amount)) throw new Error('usage: accounts.ts ID FROM TO AMOUNT');
 const client = await connect();
 const event = (key: string, change: number) => ({ append: `${change}`, stream: 'accounts', key });
-for (let balance = 0, lastOfKey = 0; ; ) {
+for (let balance = 0, lastOfKey = 0; ;) {
   const { records } = await client.read({ stream: 'accounts', key: from, from: lastOfKey + 1 });
   for (const { data } of records) balance += asJson<number>(data);
   lastOfKey = records.at(-1)?.seq ?? lastOfKey;

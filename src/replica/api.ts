@@ -39,8 +39,7 @@ import type { TransferPosition } from '../transport/messages/transfer-position.j
 
 /** The requested value, or the error. */
 export type Outcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: ErrorInfo };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ErrorInfo };
 
 /** Receives the outcome of an operator's request. */
 export type OperatorAnswer<Method extends OperatorMethod> = (

@@ -26,13 +26,7 @@ export type PeerId = string;
  *  - `messages`   broadcasts and calls of programs; a full queue rejects. Version 0.1.0 lacks it.
  */
 export type Channel =
-  | 'consensus'
-  | 'entries'
-  | 'forward'
-  | 'control'
-  | 'gossip'
-  | 'snapshot'
-  | 'messages';
+  'consensus' | 'entries' | 'forward' | 'control' | 'gossip' | 'snapshot' | 'messages';
 
 /** How much gossip a server has sent since its transport was created, on the channel `gossip` and
  * as broadcasts. A broadcast counts once for each link on which it is sent. */

@@ -107,7 +107,7 @@ export class Objects {
   /** Lists all objects in pages. @throws Error unless each is there, in its last version */
   async checkList(): Promise<void> {
     const missing = new Set(this.#versions.keys());
-    for (let token: string | undefined = ''; token !== undefined; ) {
+    for (let token: string | undefined = ''; token !== undefined;) {
       const path = `/api/v1/configmaps?limit=500&continue=${token}`;
       const page: List<ConfigMap> = await this.#server.read(path);
       for (const { metadata, data } of page.items) {

@@ -70,7 +70,7 @@ export async function fill(client: Client, records: number): Promise<void> {
 
 /** Reads so many records, answer by answer. */
 export async function readAll(client: Client, records: number): Promise<void> {
-  for (let from = 1; from <= records; ) {
+  for (let from = 1; from <= records;) {
     const { records: page } = await client.read({ from, limit: pageRecords });
     from += page.length;
   }

@@ -179,7 +179,7 @@ export async function readOld(client: Client, place: number): Promise<StreamOper
 /** Reads a whole stream, as operations of client 0. */
 export async function readAll(client: Client): Promise<readonly StreamOperation[]> {
   const history: StreamOperation[] = [];
-  for (let fromSeq = 1; ; ) {
+  for (let fromSeq = 1; ;) {
     const read = await readFrom(client, fromSeq);
     history.push(read);
     const count = read.reply?.kind === 'records' ? read.reply.records.length : 0;

@@ -24,7 +24,7 @@ export async function shrink(seed: number, options: BatchOptions): Promise<Shrun
     const without: readonly FaultClass[] = [...best.without, fault];
     best = (await attempt(seed, { ...best, without })) ?? best;
   }
-  for (let seconds = best.seconds; seconds > 1; ) {
+  for (let seconds = best.seconds; seconds > 1;) {
     seconds = Math.floor(seconds / 2);
     const shorter = await attempt(seed, { ...best, seconds });
     if (shorter === null) break;

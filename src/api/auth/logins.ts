@@ -79,8 +79,7 @@ export interface LoginOptions {
 /** The result of a login: a token, or why there is none. Logins are not checked, the name or the
  * password is wrong, or the user has no password. */
 export type LoginResult =
-  | { readonly token: string }
-  | { readonly error: 'off' | 'wrong' | 'noPassword' };
+  { readonly token: string } | { readonly error: 'off' | 'wrong' | 'noPassword' };
 
 export interface LoginsDeps {
   readonly replica: ReplicaApi;

@@ -121,7 +121,7 @@ export class Watches {
       if (!watcher.access.mayRead(path)) continue;
       this.#set(watcher, path, kinds & ~(wanted & (data | children)));
     }
-    for (let above = path; looksUp && above !== '/'; ) {
+    for (let above = path; looksUp && above !== '/';) {
       above = parentOf(above);
       if (!this.#recursive.has(above.length)) continue;
       for (const [watcher, kinds] of this.#byPath.get(above) ?? []) {

@@ -6,7 +6,7 @@
  * for an index, it must be true for all later indexes. */
 export function firstIndex(length: number, holds: (index: number) => boolean): number {
   let low = 0;
-  for (let high = length; low < high; ) {
+  for (let high = length; low < high;) {
     const middle = (low + high) >>> 1;
     if (holds(middle)) high = middle;
     else low = middle + 1;

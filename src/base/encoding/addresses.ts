@@ -22,8 +22,7 @@ export interface AddressDefaults {
 
 /** The result of parsing: an address, or one line that says what is wrong with the text. */
 export type ParsedAddress =
-  | { readonly ok: true; readonly address: Address }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly address: Address } | { readonly ok: false; readonly error: string };
 
 /** Longest host name of DNS. */
 const hostCharsMax = 253;

@@ -45,7 +45,7 @@ export function packPages(
 /** The offset at which each packed page ends. @throws WireError unless these are whole pages */
 export function packedPageEnds(packed: Uint8Array): number[] {
   const ends: number[] = [];
-  for (let at = 0; at < packed.length; ) {
+  for (let at = 0; at < packed.length;) {
     const [from, end] = gapAt(packed, at);
     at += gapHeadBytes + from + pageBytes - end;
     if (from > end || end > pageBytes || at > packed.length || ends.push(at) > packedPagesMax) {

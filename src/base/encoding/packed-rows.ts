@@ -38,7 +38,7 @@ export class PackedRows implements RowChanges {
    * @throws WireError when a buffer ends within a row. */
   *[Symbol.iterator](): Generator<RowChange> {
     for (const run of this.runs) {
-      for (const reader = new ByteReader(run); reader.remaining > 0; ) {
+      for (const reader = new ByteReader(run); reader.remaining > 0;) {
         const keyLength = reader.u32();
         const valueLength = reader.u32();
         const key = byteText(reader.raw(keyLength));

@@ -17,7 +17,7 @@ export async function* splitLines(
   let parts: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of input) {
-    for (let start = 0; start < chunk.length; ) {
+    for (let start = 0; start < chunk.length;) {
       const end = chunk.indexOf(10, start);
       const part = chunk.subarray(start, end < 0 ? chunk.length : end);
       size += part.length;

@@ -28,7 +28,7 @@ const ls = command({
   examples: ['lease ls', 'lease ls --json'],
   async run(given, { connect, limits, json, report }) {
     const client = await connect();
-    for (let after: LeaseId = 0; ; ) {
+    for (let after: LeaseId = 0; ;) {
       const page = await client.leases({ after, consistency: consistencyOf(given), ...limits() });
       for (const lease of page.leases.map(formatLeaseId)) report({ lease }, lease);
       if (page.leases.length === 0 && after === 0 && !json) print('no leases');

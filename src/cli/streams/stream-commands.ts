@@ -39,7 +39,7 @@ const ls = command({
     const client = await connect();
     const consistency = consistencyOf(given);
     const found: NamedStream[] = [];
-    for (let left = limit, after = ''; left > 0; ) {
+    for (let left = limit, after = ''; left > 0;) {
       const options = { prefix, after, consistency, limit: Math.min(left, pageStreams) };
       const page = await client.streams({ ...options, ...limits() });
       if (json) for (const { name, state } of page.streams) printJson({ name, ...state });

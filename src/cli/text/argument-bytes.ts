@@ -61,7 +61,7 @@ export function textOfBytes(bytes: Uint8Array): string {
   const whole = decodeUtf8(bytes);
   if (whole !== null) return whole;
   let text = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     // The shortest length that decodes is that of the next character: no part of a character is
     // valid.
     const length = [1, 2, 3, 4].find((size) => decodeUtf8(bytes, at, at + size) !== null);

@@ -452,7 +452,7 @@ export class Consumer implements DeliveryOwner {
 
   async #read(first: number, end: number, index: number): Promise<readonly StreamRecord[]> {
     const records: StreamRecord[] = [];
-    for (let seq = first; seq < end; ) {
+    for (let seq = first; seq < end;) {
       try {
         const page = await this.#deps.read(seq, end - seq, index);
         records.push(...page);

@@ -135,7 +135,7 @@ export class Checks {
   /** Proposes checks when they are due. Call it when the participant has caught up. */
   async propose(): Promise<void> {
     const { core, writer, snapshotBytes, catchUp } = this.#deps;
-    for (let proposed = -1; this.#mayWrite && !this.#signal.aborted; ) {
+    for (let proposed = -1; this.#mayWrite && !this.#signal.aborted;) {
       const after = this.#ledger.books.checkSeq;
       const isLong = this.logBytes >= Math.max(snapshotBytes, this.#saved.bytes / 2);
       const saves = isLong && this.#now >= this.#attempt.untilMillis;

@@ -54,7 +54,7 @@ export class Snapshots {
   /** Encodes a value, and lets the event loop run between its lines. */
   async encode(value: unknown, take: (line: Buffer) => void): Promise<void> {
     const writer = new ValueWriter(value, 'the state');
-    for (let tokens = writer.slice(lineWeight); tokens.length > 0; ) {
+    for (let tokens = writer.slice(lineWeight); tokens.length > 0;) {
       take(Buffer.from(`${JSON.stringify(tokens)}\n`));
       tokens = writer.slice(lineWeight);
       if (tokens.length > 0) await this.#pause();
@@ -92,7 +92,7 @@ export class Snapshots {
       append: recordText({ kind: 'saved', seq, bytes: head.bytes }),
       stream: names.log,
     };
-    for (let isSaved = false; !isSaved; ) {
+    for (let isSaved = false; !isSaved;) {
       const { head: newest, at } = await this.#newest();
       if (newest === null ? seq > 0 : newest.seq >= seq || newest.first > head.first) return false;
       const place = { stream: names.snapshots, key: 'head', expectSeq: { lastOfKey: at } };
@@ -131,7 +131,7 @@ export class Snapshots {
   async #write(lines: Buffer[], key: string): Promise<Pick<Head, 'first' | 'bytes'>> {
     const { streams, names } = this.#deps;
     let [first, bytes, pieceBytes] = [0, 0, pieceBytesFirst];
-    for (let line = lines.shift(); line !== undefined; ) {
+    for (let line = lines.shift(); line !== undefined;) {
       const piece = line.subarray(0, pieceBytes);
       try {
         const { seq } = await streams.append(piece, {
@@ -155,7 +155,7 @@ export class Snapshots {
     const { streams, names, program } = this.#deps;
     const [state, books] = [new ValueReader(), new ValueReader()];
     const line: Uint8Array[] = [];
-    for (let from = first, left = bytes; left > 0; ) {
+    for (let from = first, left = bytes; left > 0;) {
       const page = await streams.read({ stream: names.snapshots, key, from, ...this.#limits });
       if (page.records.length === 0) throw deleted(names.snapshots);
       for (const { seq, data } of page.records) {

@@ -97,7 +97,7 @@ export class ShardRun {
   async #work(): Promise<void> {
     const { clock } = this.#deps;
     const pause = (millis: number) => until(this.#stop.signal, (done) => clock.after(millis, done));
-    for (let failures = 0; !this.isStopping; ) {
+    for (let failures = 0; !this.isStopping;) {
       if (this.lock.remainingMillis === 0) await pause(doubtMillis);
       else if (await this.#call()) return;
       else await pause(backoff.after(++failures));

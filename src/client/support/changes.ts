@@ -67,7 +67,7 @@ export class Changes {
   /** Yields `item` now, and after each change. A slow loop gets several changes at once. */
   async *each<Item>(item: Item): AsyncGenerator<Item, void, undefined> {
     try {
-      for (let seen = -1; ; ) {
+      for (let seen = -1; ;) {
         await this.until(() => this.#count > seen);
         seen = this.#count;
         yield item;

@@ -165,10 +165,7 @@ export interface RangeRead {
 
 /** What a number or a value is compared with: equal, or as the field name says. */
 export type ValueCondition<T> =
-  | T
-  | { readonly not: T }
-  | { readonly above: T }
-  | { readonly below: T };
+  T | { readonly not: T } | { readonly above: T } | { readonly below: T };
 
 /** A condition: everything given must hold for each of the keys. For a key that does not exist, the
  * numbers are 0, and no condition on `value` holds. */

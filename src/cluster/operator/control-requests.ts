@@ -18,8 +18,7 @@ export type ControlResponse = Extract<
 
 /** How a request ends: with its response, or with the reason why there is none. */
 export type ControlResult =
-  | ControlResponse
-  | { readonly type: 'disconnected' | 'timeout' | 'stopped' };
+  ControlResponse | { readonly type: 'disconnected' | 'timeout' | 'stopped' };
 
 /** Sends a message on a peer's control channel; false when it could not be sent. */
 export type SendControl = (peer: PeerId, message: ControlMessage) => boolean;

@@ -84,7 +84,7 @@ interface Found {
 
 /** Yields the keys of a range, and lets the server work between. */
 async function* keysIn(view: View, slices: Slices, from: string, end: string | null) {
-  for (let next: string | null = from; next !== null; ) {
+  for (let next: string | null = from; next !== null;) {
     const { reader } = view.state.keyChanges;
     const start: string = next;
     const part: Found[] = [];
@@ -132,7 +132,7 @@ async function findOwnQueues(view: View, slices: Slices, queues: Queues): Promis
  * @returns whether it has found all */
 async function findEtcdQueues(view: View, slices: Slices, queues: Queues): Promise<boolean> {
   let left = searchedMax;
-  for (let after: LeaseId = 0; ; ) {
+  for (let after: LeaseId = 0; ;) {
     const ids: readonly LeaseId[] = view.state.leases.list(after, 128);
     if (ids.length === 0 || left <= 0) return left > 0;
     for (const lease of ids) {

@@ -46,7 +46,7 @@ export async function read(space: Space, key: string, signal?: AbortSignal): Pro
 
 /** Searches keys or znodes, and yields the results page by page. */
 export async function* search(space: Space, request: RequestOf<'search'>, signal: AbortSignal) {
-  for (let from = ''; ; ) {
+  for (let from = ''; ;) {
     const own = { ...request, znodes: space === 'znodes', from: textBytes(from) };
     const part = await call('search', own, signal);
     yield part;

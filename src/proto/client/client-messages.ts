@@ -257,5 +257,4 @@ export interface PolicyReport {
 
 /** The credentials with which a client logs in: a name and a password, or a token. */
 export type Login =
-  | { readonly user: string; readonly password: string }
-  | { readonly token: string };
+  { readonly user: string; readonly password: string } | { readonly token: string };

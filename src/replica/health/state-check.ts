@@ -273,7 +273,7 @@ export class StateHashing {
   #work(): void {
     if (this.#keys.isLost) return this.#finish(null);
     this.#lane.begin();
-    for (let bytes = 0, checkAt = clockCheckBytes; bytes < workBytesMax; ) {
+    for (let bytes = 0, checkAt = clockCheckBytes; bytes < workBytesMax;) {
       const step = this.#steps.next();
       if (step.done === true) return this.#finish(this.#digest.hex());
       bytes += step.value;

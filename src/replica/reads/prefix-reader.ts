@@ -228,7 +228,7 @@ export class PrefixReader {
    * TRIMMED error if the first record is gone. */
   #take(machine: Machine, limit: number): ErrorInfo | null {
     const taken: StreamPosition[] = [];
-    for (let head = this.#heads.minKey(); head && taken.length < limit; ) {
+    for (let head = this.#heads.minKey(); head && taken.length < limit;) {
       const { stream, seq } = head;
       const now = machine.stream(stream);
       if (now === null || now.id > head.index || seq < now.firstSeq) {

@@ -72,7 +72,7 @@ function partsOf(element: Element | undefined): Element[] {
 
 function elementsIn(bytes: Buffer): Element[] {
   const elements: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     // In DER, a second byte below 128 is the length itself. Above that, it says how many bytes of
     // length follow.
     const [tag = 0, first = 0] = [bytes[at], bytes[at + 1]];

@@ -99,7 +99,7 @@ export class ConsumedSnapshot {
     const file = await open(this.#path, 'r+');
     try {
       const slice = new Uint8Array(sliceBytes);
-      for (let at = 0; at < restBytes; ) {
+      for (let at = 0; at < restBytes;) {
         const { bytesRead } = await file.read(slice, 0, sliceBytes, shift + at);
         if (bytesRead === 0) throw toThrow({ code: 'EIO', message: `${this.#path}: cut short` });
         // Where overwriting needs space, each slice waits: a move cannot begin again either.

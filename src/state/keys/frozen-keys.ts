@@ -120,7 +120,7 @@ export class FrozenKeys {
   ): Generator<T | null> {
     const position = this.#history.positionOf(revision + 1);
     // No change is older than the first position, which is 1.
-    for (let from = 1; from < position; ) {
+    for (let from = 1; from < position;) {
       const oldest = new sortedBTree.default<number, T>();
       let end = position;
       let bytes = 0;

@@ -331,7 +331,7 @@ function writeDeletion(writer: ByteWriter, deletion: LargeDeletion): void {
 function decodeBlock(row: Uint8Array, start: BlockStart): Block {
   const block: Block = { entries: [], costs: [] };
   let { cost } = start;
-  for (const reader = new ByteReader(row); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(row); reader.remaining > 0;) {
     const entry = readEntry(reader);
     cost += costOf(entry);
     block.entries.push(entry);
@@ -342,7 +342,7 @@ function decodeBlock(row: Uint8Array, start: BlockStart): Block {
 
 /** Decodes only the entry of a block that contains the change at `position`. */
 function entryIn(row: Uint8Array, position: number): HistoryEntry {
-  for (const reader = new ByteReader(row); ; ) {
+  for (const reader = new ByteReader(row); ;) {
     const at = row.length - reader.remaining;
     if (endOf(readEntry(reader, skipKey)) > position) {
       return readEntry(new ByteReader(row.subarray(at)));

@@ -114,7 +114,7 @@ export class KeyScan {
       this.#release?.();
       return compactedAway(this.#revision, keys.compactedRevision);
     }
-    for (let work = 0; work < keysMax; ) {
+    for (let work = 0; work < keysMax;) {
       this.#workLeft = keysMax - work;
       const step = this.#steps.next();
       if (step.done === true) {

@@ -55,7 +55,7 @@ export class LeaseKeys {
   *of(lease: LeaseId, from: ByteText = ''): Generator<LeasedKey> {
     const prefix = prefixOf(lease);
     const { end } = withPrefix(prefix);
-    for (let next: ByteText | null = from; next !== null; ) {
+    for (let next: ByteText | null = from; next !== null;) {
       const rows = rowsIn(this.#rows, { from: prefix + next, end });
       next = null;
       for (const [rowKey, row] of rows) {

@@ -247,7 +247,7 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
   /** Whether all keys of a lease lie in the given key ranges. Only one key is read for each range,
    * because the permission check of every put and keepalive calls this method. */
   isWithin(id: LeaseId, spans: Pick<SpanSet, 'spanWith'>): boolean {
-    for (let key = this.#firstKey(id, ''); key !== null; ) {
+    for (let key = this.#firstKey(id, ''); key !== null;) {
       const end = spans.spanWith(key)?.end;
       if (typeof end !== 'string') return end === null;
       key = this.#firstKey(id, end);

@@ -147,7 +147,7 @@ export function* rowsIn(
   span: RowSpan,
 ): Generator<readonly [key: string, value: Uint8Array]> {
   let pageRows = 1;
-  for (let from: string | null = span.from; from !== null; ) {
+  for (let from: string | null = span.from; from !== null;) {
     const page: (readonly [string, Uint8Array])[] = [];
     let bytes = 0;
     const rest = { from, end: span.end };

@@ -48,7 +48,7 @@ export class StoredRows implements StatePart<never, RowOf<'stored'>> {
 function* runsIn(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {
   const run = new ByteWriter(8 * runBytesMax, runBytesMax / 2);
   for (const span of spans) {
-    for (let from: string | null = span.from; from !== null; ) {
+    for (let from: string | null = span.from; from !== null;) {
       const rest = { from, end: span.end };
       let table = 0;
       from = null;

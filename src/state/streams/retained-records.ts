@@ -85,7 +85,7 @@ export class RetainedRecords {
     const bytes = ranges.map(() => 0);
     let lookups = 0;
     for (const stream of this.#streams.values()) {
-      for (let from = 0; from !== Number.POSITIVE_INFINITY; ) {
+      for (let from = 0; from !== Number.POSITIVE_INFINITY;) {
         const index = entryFrom(stream, from);
         const at = firstIndex(ranges.length, (i) => (ranges[i] as EntryRange).last >= index);
         const range = ranges[at];

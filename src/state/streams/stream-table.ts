@@ -135,7 +135,7 @@ export class StreamTable {
   /** Deletes up to `rowsMax` rows of garbage. A command that adds rows asks to delete more rows
    * than it has added, so that garbage cannot pile up. */
   collect(rowsMax = collectedAtOnceMax): void {
-    for (let left = rowsMax; left > 0 && this.hasGarbage; ) {
+    for (let left = rowsMax; left > 0 && this.hasGarbage;) {
       const key = keyOf(shared, section.garbage, this.#state.firstGarbage);
       const { from, end } = decode(garbageSpan, this.rows.get(key) as Uint8Array);
       const span = { from: byteText(from), end: byteText(end) };

@@ -203,7 +203,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     if (valid.length === 0) return owners.length > 0 || ephemerals.loadOf(session) > 0;
     // The loop skips to the end of each permitted range instead of checking every node, because
     // each change of a user makes servers run this check for all sessions.
-    for (let path = ephemerals.firstFrom(session, '/'); path !== null; ) {
+    for (let path = ephemerals.firstFrom(session, '/'); path !== null;) {
       const first = path;
       const [span] = valid.flatMap(({ name }) => auth.writableZnodes(name, first) ?? []);
       if (span === undefined) return true;

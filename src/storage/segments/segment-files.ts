@@ -157,7 +157,7 @@ export function giveName(
  * MiB of dirty pages at once delayed the log's own writes by 130–190 ms on the reference machine.
  */
 function* fill(file: DiskFile, { content, bytes }: WholeFile): Generator<Step> {
-  for (let at = 0; at < Math.max(bytes, content.length); ) {
+  for (let at = 0; at < Math.max(bytes, content.length);) {
     const rest = at < content.length ? content.subarray(at) : zeros.subarray(0, bytes - at);
     const part = rest.subarray(0, fillBytes);
     const position = at;

@@ -31,7 +31,7 @@ export function resizeTail(file: LmdbFile, roomBytes: number, growthBytesMax: nu
   try {
     let { size } = fs.fstatSync(descriptor);
     if (size > wanted) fs.ftruncateSync(descriptor, wanted);
-    for (const end = Math.min(wanted, size + growthBytesMax); size < end; ) {
+    for (const end = Math.min(wanted, size + growthBytesMax); size < end;) {
       size += fs.writeSync(descriptor, zeros, 0, Math.min(zeros.length, end - size), size);
     }
     return size >= wanted;

@@ -336,7 +336,7 @@ export class LmdbStore implements Store, StoreRoom, StoreInFile {
       }
       return true;
     };
-    for (let isComplete = false; !isComplete; ) isComplete = await this.#withWriter(copySlice);
+    for (let isComplete = false; !isComplete;) isComplete = await this.#withWriter(copySlice);
     if (this.#sizes.fileBytes < before.fileBytes) this.#options.onShrink?.(before, this.#sizes);
     // Removing the old file is a separate queued task. Wait for it, so that the space is free when
     // the shrink ends.

@@ -49,7 +49,7 @@ export async function loadSmallFile(
 export function readUpTo(file: number, count: number): Buffer {
   const chunk = Buffer.alloc(chunkBytes);
   const parts: Buffer[] = [];
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const length = fs.readSync(file, chunk, 0, Math.min(left, chunkBytes), null);
     if (length === 0) break;
     parts.push(Buffer.from(chunk.subarray(0, length)));

@@ -138,7 +138,7 @@ function http1(address: string, headers: object) {
   const waiting: ((bytes: number) => void)[] = [];
   let [head, missing, result] = ['', 0, 0];
   socket.on('data', (bytes: Buffer) => {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (missing > 0) {
         const taken = Math.min(missing, bytes.length - at);
         [at, missing] = [at + taken, missing - taken];

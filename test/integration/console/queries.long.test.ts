@@ -41,7 +41,7 @@ type Entry = Readonly<Partial<Record<'key' | 'prefix' | 'count' | 'value_bytes',
 /** The entries of all parts of a directory. */
 async function list(prefix: string, znodes = false): Promise<readonly Entry[]> {
   const entries: Entry[] = [];
-  for (let from = ''; from !== undefined; ) {
+  for (let from = ''; from !== undefined;) {
     const part = await stage.json('/v1/list-directory?text', { prefix, znodes, from });
     entries.push(...part.entries);
     from = part.next;

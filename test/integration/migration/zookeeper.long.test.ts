@@ -135,7 +135,7 @@ function flip(file: string, at: number): void {
 /** The offset of the checksum that follows the nodes of a snapshot. They end with the path "/", but
  * the zxid 0x12f in a node has the same bytes. So only the checksum itself identifies the place. */
 function checksumOfNodesIn(snapshot: Buffer): number {
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const pathAt = snapshot.indexOf('000000012f00000000', from, 'hex');
     assert.ok(pathAt >= 0, 'the nodes of the snapshot have no checksum');
     from = pathAt + 5;

@@ -56,7 +56,7 @@ test.before(async () => {
     const full = await saveBackup(file, from, await client.backup(), () => {});
     moments.push({ full, contents: await contentsOf(client) });
   }
-  for (let next = momentAt(0).full.index; next <= momentAt(-1).full.index; ) {
+  for (let next = momentAt(0).full.index; next <= momentAt(-1).full.index;) {
     entries.push(...(await client.readLog(next)).entries);
     next = Number(entries.at(-1)?.index) + 1;
   }

@@ -153,7 +153,7 @@ export class ShippedCluster {
   /** Ships all that is committed, and waits for a full backup or a check if one is due. */
   async ship(): Promise<void> {
     const { shipper } = this;
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const isComplete = await shipper.ship();
       // The result of a check may have come during the round, and counts only in the next one.
       const hadError = shipper.error;

@@ -307,7 +307,7 @@ export class PeerEnd implements EndEvents, RunConnection {
     const { stalled } = this.#end;
     const queue = this.#queues[channel];
     let over = bytes;
-    for (let i = 0; i < stalled.length && over > 0; ) {
+    for (let i = 0; i < stalled.length && over > 0;) {
       const packet = stalled[i] as Packet;
       if (packet.kind !== 'frames' || packet.channel !== channel) i += 1;
       else {

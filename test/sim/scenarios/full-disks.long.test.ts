@@ -26,7 +26,7 @@ const append: Command = { op: 'append', tag: null, stream, records: [record] };
 /** Appends until the disks have been full for 5 s. A server looks for space every 2 s. */
 function fill(writer: Writer, host: SimHost, write = (_: number): Command => append): number {
   let count = 0;
-  for (let errors = 0; errors < 10; ) {
+  for (let errors = 0; errors < 10;) {
     const outcome = writer.ask(host, write(count));
     if (outcome.ok) count += 1;
     else if (outcome.error.code === 'DISK_FAILED') errors += 1;

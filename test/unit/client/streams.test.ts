@@ -59,7 +59,7 @@ test('of two writers that expect one sequence, one gets it', async () => {
   const writers = [cluster.client(), cluster.client({ targets: ['b:1'] })];
   const won: number[] = [0, 0];
   const work = writers.map(async (client, who) => {
-    for (let seq = 1; seq <= 50; ) {
+    for (let seq = 1; seq <= 50;) {
       try {
         await client.append(`${who}`, { expectSeq: seq });
         won[who] = (won[who] ?? 0) + 1;

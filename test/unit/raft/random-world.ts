@@ -173,7 +173,7 @@ export class RandomWorld implements Watcher {
 
   /** Faults and requests for so many moments. */
   disturb(moments: number): void {
-    for (const end = this.now + moments; this.now < end; ) {
+    for (const end = this.now + moments; this.now < end;) {
       this.#moment();
       if (this.#rng.below(6) === 0) this.#request();
       if (this.#rng.below(this.#faults.faultEvery) === 0) this.#fault();
@@ -183,7 +183,7 @@ export class RandomWorld implements Watcher {
   /** Commands at a steady pace and nothing else; returns the messages for each one committed. */
   work(moments: number): number {
     const [messages, commits] = [this.messages, this.checker.commitMax];
-    for (const end = this.now + moments; this.now < end; ) {
+    for (const end = this.now + moments; this.now < end;) {
       this.#moment();
       if (this.now % 5 !== 0) continue;
       const leader = [...this.#servers.values()].find(({ status }) => status.role === 'leader');

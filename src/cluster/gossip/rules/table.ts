@@ -21,12 +21,7 @@ export const unknownPeersMax = 64;
  * directory), so it is not from that member.
  */
 export type RecordVerdict =
-  | 'newer'
-  | 'ours'
-  | 'older'
-  | 'otherName'
-  | 'otherCluster'
-  | 'otherDirectory';
+  'newer' | 'ours' | 'older' | 'otherName' | 'otherCluster' | 'otherDirectory';
 
 /** The server that keeps the table. */
 export interface TableOwner {

@@ -170,7 +170,7 @@ function* rowsIn(frames: OldFrames): Generator<StateRow> {
       throw new WireError('other counts than its end says');
     }
     const rows: OldRow[] = [];
-    for (const reader = new ByteReader(payload); reader.remaining > 0; ) {
+    for (const reader = new ByteReader(payload); reader.remaining > 0;) {
       rows.push(oldRow.read(reader));
     }
     found.chunks += 1;

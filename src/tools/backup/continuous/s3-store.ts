@@ -57,7 +57,7 @@ export class S3Store implements ObjectStore {
       ...(after && { StartAfter: Prefix + after }),
     };
     const tokens = new Set<string | undefined>([undefined]);
-    for (let ContinuationToken: string | undefined; ; ) {
+    for (let ContinuationToken: string | undefined; ;) {
       const command = new s3.ListObjectsV2Command({ ...request, ContinuationToken });
       const page = await (await this.#connect()).send(command);
       const objects = (page.Contents ?? []).map(({ Key = '' }) => Key);

@@ -63,7 +63,7 @@ export class MirrorTarget {
    * @returns the cluster's revision, which is now far above `etcdRevision`. */
   async begin(etcdRevision: number, mayOverwrite: boolean): Promise<number> {
     const client = this.#client;
-    for (let after: LeaseId | undefined = 0; after !== undefined; ) {
+    for (let after: LeaseId | undefined = 0; after !== undefined;) {
       const { leases } = await client.leases({ after, ...this.#limits });
       for (const lease of leases) this.#leases.set(lease, 0);
       after = leases.at(-1);

@@ -120,7 +120,7 @@ class Mirror {
     const revision = await this.#revision();
     let from: Uint8Array = firstKey;
     let limit = pageKeysFirst;
-    for (let keys = 0, isDone = false; !isDone; ) {
+    for (let keys = 0, isDone = false; !isDone;) {
       const { kvs, more, count } = await this.#source.page(from, revision, limit);
       // The last key of a page is left for the next page: it is the exclusive end of this range,
       // and the start of the next.

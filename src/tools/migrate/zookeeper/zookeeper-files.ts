@@ -128,7 +128,7 @@ export async function* readLog(path: string): AsyncGenerator<JuteReader> {
   const header = await file.take(headerBytes);
   if (header.length < headerBytes) return;
   validateHeader(readerOf(header), 'log');
-  for (let at = headerBytes; ; ) {
+  for (let at = headerBytes; ;) {
     const before = await file.take(beforeBytes);
     if (before.length < beforeBytes) return;
     const [checksum, length] = [before.readUInt32BE(4), before.readUInt32BE(8)];
@@ -234,7 +234,7 @@ class RecordFile {
   /** Reads until `count` unused bytes are in memory, or the file ends. */
   async #fill(count: number): Promise<void> {
     const parts = [this.#bytes.subarray(this.#used)];
-    for (let missing = count - this.#bytes.length + this.#used; missing > 0; ) {
+    for (let missing = count - this.#bytes.length + this.#used; missing > 0;) {
       const { done, value } = await this.#chunks.next().catch((error) => {
         throw String(error.code).startsWith('Z_') ? new WireError(error.message) : error;
       });

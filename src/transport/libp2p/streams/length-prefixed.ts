@@ -47,7 +47,7 @@ export class LengthPrefixedReader {
    */
   *read(chunk: Chunk): Generator<Uint8Array> {
     for (const buffer of chunk instanceof Uint8Array ? [chunk] : chunk) {
-      for (let at = 0; at < buffer.length; ) {
+      for (let at = 0; at < buffer.length;) {
         if (!this.#hasLength) this.#readDigit(buffer[at++] as number);
         if (!this.#hasLength) continue;
         const part = buffer.subarray(at, at + this.#length - this.#filled);

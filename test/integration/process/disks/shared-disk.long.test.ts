@@ -131,7 +131,7 @@ async function run({ data: kind, disks, restarts = false }: Script): Promise<voi
   for (const disk of stage.disks.values()) disk.keepFull();
   let number = 0;
   // A server that is the last with space takes no writes, so a majority is enough.
-  for (let failures = 0; failures < 2 && !(await stage.areFull(true)); ) {
+  for (let failures = 0; failures < 2 && !(await stage.areFull(true));) {
     failures = await data.write('kept', number++).then(
       () => 0,
       () => failures + 1,

@@ -85,7 +85,7 @@ async function begin(
   const pids = cluster.servers.map(({ pid }) => pid);
   const { system } = contender;
   const measuring = { system, targets, pids, load: process, seconds };
-  for (let appends = 0; appends < warmUpAppends; ) {
+  for (let appends = 0; appends < warmUpAppends;) {
     appends += (await measurePoint(load, { ...measuring, warmMillis: 0 })).operations;
   }
   return () => measurePoint(load, { ...measuring, warmMillis: 300 });

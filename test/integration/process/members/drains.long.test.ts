@@ -76,7 +76,7 @@ function repeat(call: () => Promise<unknown>) {
   done.catch(() => {});
   return {
     goesOn: async () => {
-      for (const wanted = count + 20; count < wanted; ) await Promise.race([done, setTimeout(20)]);
+      for (const wanted = count + 20; count < wanted;) await Promise.race([done, setTimeout(20)]);
     },
     stop: () => {
       isStopped = true;

@@ -58,7 +58,7 @@ const sent = connection(rows.map(([frameOf, value]) => frameOf(value)));
 /** What is passed on if the bytes come in reads of these lengths. */
 function repaired(bytes: Buffer, nextLength: () => number): Buffer {
   const [repair, parts] = [new AuthorityRepair(), [] as Buffer[]];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + nextLength();
     parts.push(repair.take(Buffer.from(bytes.subarray(at, end))));
     at = end;

@@ -67,7 +67,7 @@ test('a file of another kind is refused with the cause, and none of its keys is 
 
 test('an object past a limit is refused before it is parsed or read to its end', async () => {
   function* endless(start: string, part: string): Generator<string> {
-    for (yield start; ; ) yield part;
+    for (yield start; ;) yield part;
   }
   const rows: readonly (readonly [Iterable<string>, string])[] = [
     [[`{"key":${'{"a":'.repeat(200)}`], 'nested or too many fields'],

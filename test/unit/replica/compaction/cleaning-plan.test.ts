@@ -20,7 +20,7 @@ for (const liveBytes of [1000, 100_000, 2 * mebibyte, 20 * mebibyte]) {
     let written = 0;
     for (let i = 0; i < segments; i++) {
       files.push({ bytes: segmentBytes, liveBytes, isOriginal: true });
-      for (let plan = planCleaning(files, limits); plan.length > 0; ) {
+      for (let plan = planCleaning(files, limits); plan.length > 0;) {
         const bytes = plan.reduce((sum, file) => sum + file.liveBytes, 0);
         files.splice(files.indexOf(plan[0] as MeasuredFile), plan.length, {
           bytes,

@@ -72,7 +72,7 @@ test('entries with records arrive, then the file, and each frame may be asked fo
   const entries: number[] = [];
   let bytes = 0;
   let place: TransferPosition = beginning;
-  for (let isEnded = false; !isEnded; ) {
+  for (let isEnded = false; !isEnded;) {
     const once = stage.ask(7, place);
     const again = stage.ask(7, place);
     assert.equal(once, again);

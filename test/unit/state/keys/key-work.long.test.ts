@@ -136,7 +136,7 @@ test('a large value is not read again for each comparison of one step', () => {
     assert.is(outcome(bench.apply({ ...txn([], [op]), tag: null })), 'txn');
     assert.is(bytes, 2 * (1024 * 1024 + 100 * 600));
     const scan = bench.machine.scanKeys(op);
-    for (let result: unknown = null; result === null; ) {
+    for (let result: unknown = null; result === null;) {
       bytes = 0;
       result = scan.step(1000);
       assert.ok(bytes < 3 * 1024 * 1024);

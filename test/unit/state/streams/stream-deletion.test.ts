@@ -125,7 +125,7 @@ test('a lease that held records of a deleted group cannot acknowledge those of a
 test('a lease holds a limited number of records, and results make room', () => {
   const queue = new Queue();
   queue.add(10_000);
-  for (let held = 0; held < heldByLeaseMax; ) held += queue.consume().length;
+  for (let held = 0; held < heldByLeaseMax;) held += queue.consume().length;
   assert.is(queue.consume(), 'TOO_LARGE');
   assert.equal(queue.consume({ acknowledged: [1] }), [heldByLeaseMax + 1]);
 });

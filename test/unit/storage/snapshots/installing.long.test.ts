@@ -307,7 +307,7 @@ test('crash after crash, while it is sent, installed and opened', () => {
     const rng = new Rng(seed);
     const fate = (): Fate => any[rng.below(3)] as Fate;
     let follower = Follower.bootstrapped();
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const { disk } = follower.wal;
       disk.crashAt = disk.operations + 1 + rng.below(60);
       const incoming = follower.take(snapshot.offer);

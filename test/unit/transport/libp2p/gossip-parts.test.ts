@@ -52,7 +52,7 @@ test('however it is cut up, an honest stream passes', () => {
   const all = Buffer.concat(lengths.map(framed));
   for (let round = 0; round < 20; round++) {
     const reader = streamLimit(new GossipBudget('streams'));
-    for (let at = 0; at < all.length; ) {
+    for (let at = 0; at < all.length;) {
       const end = Math.min(all.length, at + rng.between(1, round < 3 ? 2 : 40_000));
       assert.is(reader(all.subarray(at, end)), null);
       at = end;

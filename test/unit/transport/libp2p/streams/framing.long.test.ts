@@ -76,7 +76,7 @@ test('every way to cut a stream gives the same frames in the same order', () => 
     const largest = [1, 7, 1000, 70_000][round % 4] as number;
     // One byte at a time only over the first part: the large frames would take too long.
     const end = largest === 1 ? 70_000 : stream.length;
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       const next = Math.min(end, at + rng.between(1, largest));
       // A copy, as from a socket; every third time as a list of two.
       const piece = stream.slice(at, next);
