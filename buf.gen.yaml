@@ -11,7 +11,7 @@ plugins:
       - &shape useNullAsOptional=true,oneof=unions-value
       - outputJsonMethods=false
       - &common >-
-        importSuffix=.js,outputServices=generic-definitions,useJsTypeOverride=true,useReadonlyTypes=true,useExactTypes=false,enumsAsLiterals=true,unrecognizedEnum=false,exportCommonSymbols=false
+        importSuffix=.ts,outputServices=generic-definitions,useJsTypeOverride=true,useReadonlyTypes=true,useExactTypes=false,enumsAsLiterals=true,unrecognizedEnum=false,exportCommonSymbols=false
   # The page of the console has the same types, with codecs for JSON.
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/proto/generated/json

@@ -8,7 +8,7 @@ import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { bundle, compiling, earlierFiles, program } from './bundle.js';
+import { bundle, compiling, earlierFiles, program, withCompiledImports } from './bundle.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
 const adapter = 'server/fleet/socket-io';
@@ -32,7 +32,7 @@ listPackages(Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs))
 function copyTypes(path) {
   const copy = join(program, 'types', path);
   if (fs.existsSync(copy)) return;
-  const text = fs.readFileSync(join('dist', path), 'utf8');
+  const text = withCompiledImports(fs.readFileSync(join('dist', path), 'utf8'));
   fs.mkdirSync(dirname(copy), { recursive: true });
   fs.writeFileSync(copy, text);
   for (const [, imported] of text.matchAll(/(?:from |import\()'(\.[^']+)\.js'/g)) {

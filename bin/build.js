@@ -11,7 +11,7 @@ import * as fs from 'node:fs';
 import { basename, extname, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { bundle, compiling } from './bundle.js';
+import { bundle, compiling, withCompiledImports } from './bundle.js';
 
 process.on('uncaughtException', (error) => {
   // esbuild has printed its own errors, with their lines of the source.
@@ -34,7 +34,15 @@ function compileModules() {
     .readdirSync('src', { recursive: true })
     .filter((path) => path.endsWith('.ts') && !/^(?:console.page|proto.generated.json)/.test(path));
   const entryPoints = paths.map((path) => `src/${path}`);
-  return build({ ...compiling, entryPoints, outdir: 'dist', outbase: 'src' });
+  const plugins = [{ name: 'extensions', setup: importCompiledFiles }];
+  return build({ ...compiling, entryPoints, outdir: 'dist', outbase: 'src', plugins });
+}
+
+function importCompiledFiles({ onLoad }) {
+  onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+    contents: withCompiledImports(fs.readFileSync(path, 'utf8')),
+    loader: 'ts',
+  }));
 }
 
 /** Packs the page of the web console into dist/console.json. Returns what it was made from. */

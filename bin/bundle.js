@@ -21,6 +21,11 @@ export const compiling = {
   logLevel: 'warning',
 };
 
+/** The source imports `.ts` files, and dist has only what was compiled from them. */
+export function withCompiledImports(text) {
+  return text.replace(/((?:from |import |import\(\s*)['"]\.[^'"]+)\.ts(?=['"])/g, '$1.js');
+}
+
 /** Servers that are running may still load files of the build that they were started from. */
 const oldMillisMax = 7 * 24 * 3_600_000;
 

@@ -20,30 +20,30 @@ export type {
   StreamState,
   StreamView,
   TxnResult,
-} from './base/data.js';
+} from './base/data.ts';
 export {
   type ErrorCode,
   type ErrorDetails,
   type ErrorInfo,
   QuorateError,
   type Retry,
-} from './base/errors.js';
-export type { LeaseId } from './base/lease-id.js';
-export type { Log, LogFields } from './base/log.js';
-export type { Lease } from './client/calls/lease.js';
-export type { Leadership, Lock } from './client/calls/lock-calls.js';
-export type { Client } from './client/client.js';
-export { connect } from './client/connect.js';
-export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from './client/options.js';
-export type * from './client/types/calls.js';
-export type * from './client/types/group-shapes.js';
-export type * from './client/types/key-shapes.js';
-export type * from './client/types/machine-shapes.js';
-export type * from './client/types/member-shapes.js';
-export type * from './client/types/shard-shapes.js';
-export type * from './client/types/top-shapes.js';
-export { asJson, asText } from './client/values.js';
-export type { CertificateExpiry } from './proto/client/certificate-expiry.js';
+} from './base/errors.ts';
+export type { LeaseId } from './base/lease-id.ts';
+export type { Log, LogFields } from './base/log.ts';
+export type { Lease } from './client/calls/lease.ts';
+export type { Leadership, Lock } from './client/calls/lock-calls.ts';
+export type { Client } from './client/client.ts';
+export { connect } from './client/connect.ts';
+export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from './client/options.ts';
+export type * from './client/types/calls.ts';
+export type * from './client/types/group-shapes.ts';
+export type * from './client/types/key-shapes.ts';
+export type * from './client/types/machine-shapes.ts';
+export type * from './client/types/member-shapes.ts';
+export type * from './client/types/shard-shapes.ts';
+export type * from './client/types/top-shapes.ts';
+export { asJson, asText } from './client/values.ts';
+export type { CertificateExpiry } from './proto/client/certificate-expiry.ts';
 export type {
   BackupStatus,
   ClusterStatus,
@@ -63,14 +63,14 @@ export type {
   SnapshotOnItsWay,
   StreamRecord,
   WhyReport,
-} from './proto/client/client-messages.js';
-export type { ClusterMember, MemberEvent } from './proto/client/member-events.js';
-export type { DiskFitness, Problem } from './proto/client/problems.js';
-export type { Tags } from './proto/client/tags.js';
-export { createServer, type ServerOptions } from './server/embed.js';
-export type * from './server/fleet/fleet.js';
-export type { ReadyOptions } from './server/readiness.js';
-export type { Server } from './server/server.js';
-export type { ServerConfig } from './server/settings/config.js';
-export type { StopOptions } from './server/stopping.js';
-export type { ServerEnd } from './server/supervisor.js';
+} from './proto/client/client-messages.ts';
+export type { ClusterMember, MemberEvent } from './proto/client/member-events.ts';
+export type { DiskFitness, Problem } from './proto/client/problems.ts';
+export type { Tags } from './proto/client/tags.ts';
+export { createServer, type ServerOptions } from './server/embed.ts';
+export type * from './server/fleet/fleet.ts';
+export type { ReadyOptions } from './server/readiness.ts';
+export type { Server } from './server/server.ts';
+export type { ServerConfig } from './server/settings/config.ts';
+export type { StopOptions } from './server/stopping.ts';
+export type { ServerEnd } from './server/supervisor.ts';

@@ -214,7 +214,7 @@ test('only its name makes a file long, and a filter finds both', async () => {
 
 /** A file with one test, which lacks something. Neither it nor its hook may run. */
 function lacking(name: string): string {
-  return `const { testWith } = await import('./requirements.js');
+  return `const { testWith } = await import('./requirements.ts');
   const needy = testWith({ name: '${name}', advice: 'get ${name}', isMet: () => false });
   needy.before(() => process.exit(3));
   needy('x', () => process.exit(3));

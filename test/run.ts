@@ -23,9 +23,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
-import { compile, withSourceLines } from './compile.js';
-import { takeShard } from './soak/shard.js';
-import { isSoak } from './soak.js';
+import { compile, withSourceLines } from './compile.ts';
+import { takeShard } from './soak/shard.ts';
+import { isSoak } from './soak.ts';
 
 /** Layers that run the program as users have it. Counting for the coverage would slow it down. */
 const layersUncounted = ['process', 'lab'];

@@ -3,7 +3,7 @@
  */
 
 import { type Callback, test } from 'uvu';
-import { type Requirement, testWith } from './requirements.js';
+import { type Requirement, testWith } from './requirements.ts';
 
 /** Whether all of each suite runs. */
 export const isSoak = process.env['SOAK'] === '1';

@@ -10,7 +10,7 @@ import { sep } from 'node:path';
 import ts from 'typescript';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { gitClone, testWith } from './requirements.js';
+import { gitClone, testWith } from './requirements.ts';
 
 interface SourceText {
   /** From the root of the repository, with slashes. */
@@ -147,7 +147,7 @@ const rules: readonly Rule[] = [
     over: code,
     faults: ({ text }) => (/^(?:#!.*\n)?\/\*\*\n \* \S/.test(text) ? [] : ['no header comment']),
     samples: [
-      { path: 'src/raft/x.ts', text: "import './y.js';\n" },
+      { path: 'src/raft/x.ts', text: "import './y.ts';\n" },
       { path: 'src/raft/x.ts', text: '// one line\nlet x = 1;\n' },
     ],
   },
@@ -161,7 +161,7 @@ const rules: readonly Rule[] = [
       { path: 'src/x.ts', text: '/** Doc. */\nconst a = 1;\n\nexport async function f() {}\n' },
       {
         path: 'src/x.ts',
-        text: "/**\n * X.\n */\nimport './y.js';\nexport class A {}\nexport class B {}\n",
+        text: "/**\n * X.\n */\nimport './y.ts';\nexport class A {}\nexport class B {}\n",
       },
     ],
   },

@@ -8,8 +8,8 @@
 
 import * as fs from 'node:fs';
 import { dirname, extname, join } from 'node:path/posix';
-import { apiPage } from './api-page.js';
-import { commandsPage } from './commands-page.js';
+import { apiPage } from './api-page.ts';
+import { commandsPage } from './commands-page.ts';
 
 const source = 'docs/site/vitepress/source';
 const forContributors = 'docs/dev/README.md';

@@ -12,9 +12,9 @@
  */
 
 import * as v from 'valibot';
-import { QuorateError } from './errors.js';
-import { nearName } from './text/near-name.js';
-import { oneLine } from './text/one-line.js';
+import { QuorateError } from './errors.ts';
+import { nearName } from './text/near-name.ts';
+import { oneLine } from './text/one-line.ts';
 
 /** Error messages quote at most this many bytes of a text that the caller has passed. */
 const shownBytesMax = 60;

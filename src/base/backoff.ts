@@ -5,7 +5,7 @@
  * Invariant: no pause is longer than the maximum, however many failures there were.
  */
 
-import type { Rng } from './rng.js';
+import type { Rng } from './rng.ts';
 
 /** Pauses that double from a first one to a longest one. */
 export class Backoff {

@@ -4,7 +4,7 @@
  * the format of the log.
  */
 
-import type { LeaseId } from './lease-id.js';
+import type { LeaseId } from './lease-id.ts';
 
 /** A range of keys, in byte order. */
 export interface KeyRange {

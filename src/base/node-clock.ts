@@ -4,7 +4,7 @@
  * do not: client/connect.ts keeps the process alive only while a caller waits.
  */
 
-import type { Clock, Timer } from './clock.js';
+import type { Clock, Timer } from './clock.ts';
 
 /** Longest delay of Node's timers. Node changes a longer delay to 1 ms. */
 const timerMillisMax = 2 ** 31 - 1;

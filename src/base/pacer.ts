@@ -5,9 +5,9 @@
  * Invariants: tasks run in the order of their arrival, and at least one in each turn.
  */
 
-import type { Clock } from './clock.js';
-import { Queue } from './collections/queue.js';
-import { Lane } from './scheduler.js';
+import type { Clock } from './clock.ts';
+import { Queue } from './collections/queue.ts';
+import { Lane } from './scheduler.ts';
 
 interface Entry {
   /** The work to run; null: the task was cancelled. */

@@ -3,8 +3,8 @@
  * nothing for shorter work. So an operator sees that the server is not stuck.
  */
 
-import type { Clock } from './clock.js';
-import type { Log } from './log.js';
+import type { Clock } from './clock.ts';
+import type { Log } from './log.ts';
 
 /** Time before the first line, and between lines, milliseconds. */
 const reportEveryMillis = 2000;

@@ -9,7 +9,7 @@
  * share in the next turn, unless several lanes that did not pause use it up first.
  */
 
-import type { Clock } from './clock.js';
+import type { Clock } from './clock.ts';
 
 /** Each priority's share of a turn, milliseconds. A share that is not used is not passed on: the
  * turn is then shorter, and the next one comes sooner. So background work delays a lone request

@@ -3,7 +3,7 @@
  * has such a file; the engine of the simulator has none.
  */
 
-import type { StoreError } from './store.js';
+import type { StoreError } from './store.ts';
 
 /** The store's file at one moment. Like a view, it keeps the store from reusing space. */
 export interface StoreImage {

@@ -8,7 +8,7 @@
  * strings that are not valid keys.
  */
 
-import { QuorateError } from './errors.js';
+import { QuorateError } from './errors.ts';
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
 export interface RowSpan {

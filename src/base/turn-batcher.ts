@@ -6,7 +6,7 @@
  * Invariant: each item is passed on once, in the order of the calls.
  */
 
-import type { Clock } from './clock.js';
+import type { Clock } from './clock.ts';
 
 /** Collects the items of one turn of the event loop into batches of a limited total weight. */
 export class TurnBatcher<Item> {

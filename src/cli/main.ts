@@ -6,13 +6,13 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
-import { outputFlushed, warn } from './common/context.js';
-import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.js';
-import { endSignals, exitCodeFor } from './common/signals.js';
-import { runCommandLine } from './common/usage.js';
-import { etcdVersionText, withTwoDashes } from './etcd/etcd.js';
-import { buildProgram } from './program.js';
-import { originalArguments } from './text/argument-bytes.js';
+import { outputFlushed, warn } from './common/context.ts';
+import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.ts';
+import { endSignals, exitCodeFor } from './common/signals.ts';
+import { runCommandLine } from './common/usage.ts';
+import { etcdVersionText, withTwoDashes } from './etcd/etcd.ts';
+import { buildProgram } from './program.ts';
+import { originalArguments } from './text/argument-bytes.ts';
 
 /** Commands that handle Ctrl-C themselves, and so do not get the default handler. */
 const stopThemselves: readonly string[] = ['start', 'shell', 'dev'];

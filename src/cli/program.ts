@@ -4,37 +4,37 @@
  */
 
 import { Command } from 'commander';
-import { programVersion } from '../server/program-version.js';
-import { snapshot } from './backup/snapshot.js';
-import { clusterCommands, consoleLink } from './cluster/cluster-commands.js';
-import { policy } from './cluster/operator-commands.js';
-import { secret } from './cluster/secret.js';
-import { disconnect, top } from './cluster/top.js';
-import { type Commands, command, type Declaration, declare } from './common/command.js';
-import { completionCommands } from './common/completion.js';
-import type { ShellSide } from './common/context.js';
-import type { Ending } from './common/error-text.js';
-import { globalParameters } from './common/global-options.js';
-import { validatePaths } from './common/usage.js';
-import { etcd } from './etcd/etcd.js';
-import { mirror } from './etcd/mirror-command.js';
-import { exportKeys } from './keys/export.js';
-import { importKeys } from './keys/import.js';
-import { keyCommands } from './keys/key-commands.js';
-import { lease } from './locks/lease-commands.js';
-import { elect, lock } from './locks/lock-commands.js';
-import { dev } from './server/dev.js';
-import { doctor } from './server/doctor.js';
-import { start } from './server/start.js';
-import { inspect, verify } from './server/verify.js';
-import { append } from './streams/append.js';
-import { group } from './streams/group-commands.js';
-import { readCommands } from './streams/read.js';
-import { stream } from './streams/stream-commands.js';
-import { work } from './streams/work.js';
-import { cert } from './users/cert.js';
-import { userCommands } from './users/user-commands.js';
-import { zk } from './zookeeper/znode-commands.js';
+import { programVersion } from '../server/program-version.ts';
+import { snapshot } from './backup/snapshot.ts';
+import { clusterCommands, consoleLink } from './cluster/cluster-commands.ts';
+import { policy } from './cluster/operator-commands.ts';
+import { secret } from './cluster/secret.ts';
+import { disconnect, top } from './cluster/top.ts';
+import { type Commands, command, type Declaration, declare } from './common/command.ts';
+import { completionCommands } from './common/completion.ts';
+import type { ShellSide } from './common/context.ts';
+import type { Ending } from './common/error-text.ts';
+import { globalParameters } from './common/global-options.ts';
+import { validatePaths } from './common/usage.ts';
+import { etcd } from './etcd/etcd.ts';
+import { mirror } from './etcd/mirror-command.ts';
+import { exportKeys } from './keys/export.ts';
+import { importKeys } from './keys/import.ts';
+import { keyCommands } from './keys/key-commands.ts';
+import { lease } from './locks/lease-commands.ts';
+import { elect, lock } from './locks/lock-commands.ts';
+import { dev } from './server/dev.ts';
+import { doctor } from './server/doctor.ts';
+import { start } from './server/start.ts';
+import { inspect, verify } from './server/verify.ts';
+import { append } from './streams/append.ts';
+import { group } from './streams/group-commands.ts';
+import { readCommands } from './streams/read.ts';
+import { stream } from './streams/stream-commands.ts';
+import { work } from './streams/work.ts';
+import { cert } from './users/cert.ts';
+import { userCommands } from './users/user-commands.ts';
+import { zk } from './zookeeper/znode-commands.ts';
 
 const otherHeading = 'Other commands';
 
@@ -58,7 +58,7 @@ const shell = command({
   description: 'run commands interactively, with history and completion',
   examples: ['shell', 'shell -t localhost:5556'],
   async run(_given, { options }) {
-    const { runShell } = await import('./shell/shell.js');
+    const { runShell } = await import('./shell/shell.ts');
     await runShell(options, buildShellProgram);
   },
 });

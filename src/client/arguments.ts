@@ -17,9 +17,9 @@ import {
   take,
   whole,
   wholeFrom,
-} from '../base/arguments.js';
-import { addressBytesMax } from '../base/encoding/address-list.js';
-import { nameBytesMax } from '../base/encoding/text-limits.js';
+} from '../base/arguments.ts';
+import { addressBytesMax } from '../base/encoding/address-list.ts';
+import { nameBytesMax } from '../base/encoding/text-limits.ts';
 import {
   ackTimeoutMillisDefault,
   deliveredAtOnceMax,
@@ -35,8 +35,8 @@ import {
   shardValueBytesMax,
   streamNameBytesMax,
   topRowsDefault,
-} from '../base/limits.js';
-import type { Consistency, PrefixPosition } from '../proto/client/client-messages.js';
+} from '../base/limits.ts';
+import type { Consistency, PrefixPosition } from '../proto/client/client-messages.ts';
 import {
   actions,
   amount,
@@ -54,8 +54,8 @@ import {
   recordKey,
   transaction,
   ttl,
-} from './calls/key-ops.js';
-import { bytes, key, line, ownBytes, prefix, streamName } from './support/bytes.js';
+} from './calls/key-ops.ts';
+import { bytes, key, line, ownBytes, prefix, streamName } from './support/bytes.ts';
 import type {
   AppendOptions,
   BackupOptions,
@@ -83,14 +83,14 @@ import type {
   TrimOptions,
   WhileLeadingOptions,
   WhileLockedOptions,
-} from './types/calls.js';
+} from './types/calls.ts';
 import type {
   ConsumeOptions,
   DeadLetterOptions,
   JobHandler,
   RetryDeadLettersOptions,
   RetryOptions,
-} from './types/group-shapes.js';
+} from './types/group-shapes.ts';
 import type {
   AddOptions,
   DeleteOptions,
@@ -101,11 +101,11 @@ import type {
   SequentialOptions,
   TransactionOptions,
   WatchOptions,
-} from './types/key-shapes.js';
-import type { MachineOptions, SubmitOptions } from './types/machine-shapes.js';
-import type { WatchMembersOptions } from './types/member-shapes.js';
-import type { ShardHandler, ShardsOptions } from './types/shard-shapes.js';
-import type { DisconnectOptions, TopOptions } from './types/top-shapes.js';
+} from './types/key-shapes.ts';
+import type { MachineOptions, SubmitOptions } from './types/machine-shapes.ts';
+import type { WatchMembersOptions } from './types/member-shapes.ts';
+import type { ShardHandler, ShardsOptions } from './types/shard-shapes.ts';
+import type { DisconnectOptions, TopOptions } from './types/top-shapes.ts';
 
 /** Longest text of a membership policy, bytes. */
 const policyBytesMax = 4096;

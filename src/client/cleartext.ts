@@ -6,9 +6,9 @@
  * Invariant: a login is sent only on a private connection, unless the operator allows others.
  */
 
-import { QuorateError } from '../base/errors.js';
-import type { ClientDialer } from '../transport/transport.js';
-import { isVariableOn } from './environment.js';
+import { QuorateError } from '../base/errors.ts';
+import type { ClientDialer } from '../transport/transport.ts';
+import { isVariableOn } from './environment.ts';
 
 /** Whether the environment allows logins on connections that are not private. Servers read the same
  * variable. */

@@ -4,20 +4,20 @@
  * answered. The calls are in calls/*-calls.ts, one class for each group.
  */
 
-import { QuorateError } from '../base/errors.js';
-import { Caller } from './calls/caller.js';
-import { DeadLetterCalls } from './calls/dead-letter-calls.js';
-import { FenceOrigins } from './calls/fence-origins.js';
-import { FleetCalls, type Running } from './calls/fleet-calls.js';
-import { Consumers, GroupCalls } from './calls/group-calls.js';
-import { KeyCalls } from './calls/key-calls.js';
-import { LeaseKeeper } from './calls/lease.js';
-import { LeaseCalls } from './calls/lease-calls.js';
-import { LockCalls } from './calls/lock-calls.js';
-import { OperatorCalls } from './calls/operator-calls.js';
-import { renew } from './calls/renewals.js';
-import { StreamCalls } from './calls/stream-calls.js';
-import type { ClientCore } from './core.js';
+import { QuorateError } from '../base/errors.ts';
+import { Caller } from './calls/caller.ts';
+import { DeadLetterCalls } from './calls/dead-letter-calls.ts';
+import { FenceOrigins } from './calls/fence-origins.ts';
+import { FleetCalls, type Running } from './calls/fleet-calls.ts';
+import { Consumers, GroupCalls } from './calls/group-calls.ts';
+import { KeyCalls } from './calls/key-calls.ts';
+import { LeaseKeeper } from './calls/lease.ts';
+import { LeaseCalls } from './calls/lease-calls.ts';
+import { LockCalls } from './calls/lock-calls.ts';
+import { OperatorCalls } from './calls/operator-calls.ts';
+import { renew } from './calls/renewals.ts';
+import { StreamCalls } from './calls/stream-calls.ts';
+import type { ClientCore } from './core.ts';
 
 /** The public methods of a class. */
 type Methods<Calls> = Pick<Calls, keyof Calls>;

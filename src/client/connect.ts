@@ -2,27 +2,27 @@
  * Creates clients: checks the options, opens the network and waits for the first server.
  */
 
-import { invalidInput } from '../base/errors.js';
-import { backgroundClock } from '../base/node-clock.js';
-import { Rng } from '../base/rng.js';
-import { printable } from '../base/text/one-line.js';
-import type { Login } from '../proto/client/client-messages.js';
-import { parseSecret } from '../transport/network/network-secret.js';
-import { readSecretFile } from '../transport/network/secret-file.js';
-import { readableMessage } from '../transport/network/tls-errors.js';
-import { allowsCleartext, onlyPrivate } from './cleartext.js';
-import { type Client, createClient } from './client.js';
-import { createClientDialer } from './connection/client-dialer.js';
-import { ClientCore, type ClientDeps } from './core.js';
-import { isVariableOn } from './environment.js';
+import { invalidInput } from '../base/errors.ts';
+import { backgroundClock } from '../base/node-clock.ts';
+import { Rng } from '../base/rng.ts';
+import { printable } from '../base/text/one-line.ts';
+import type { Login } from '../proto/client/client-messages.ts';
+import { parseSecret } from '../transport/network/network-secret.ts';
+import { readSecretFile } from '../transport/network/secret-file.ts';
+import { readableMessage } from '../transport/network/tls-errors.ts';
+import { allowsCleartext, onlyPrivate } from './cleartext.ts';
+import { type Client, createClient } from './client.ts';
+import { createClientDialer } from './connection/client-dialer.ts';
+import { ClientCore, type ClientDeps } from './core.ts';
+import { isVariableOn } from './environment.ts';
 import {
   type ClientSettings,
   type ConnectOptions,
   resolveOptions,
   type TlsOptions,
-} from './options.js';
-import { processName } from './process-name.js';
-import { abortReason } from './support/abort.js';
+} from './options.ts';
+import { processName } from './process-name.ts';
+import { abortReason } from './support/abort.ts';
 
 export type { Client };
 

@@ -4,26 +4,26 @@
  * needs a timer of its own.
  */
 
-import type { Clock, Timer } from '../base/clock.js';
-import { hasCode, QuorateError } from '../base/errors.js';
-import { progressBytes } from '../base/limits.js';
-import type { Rng } from '../base/rng.js';
-import { callOf, type EncodedCall, methods } from '../proto/client/api.js';
-import type { Login } from '../proto/client/client-messages.js';
-import type { ClientDialer } from '../transport/transport.js';
-import { ClusterBinding, type ClusterMove } from './connection/cluster-binding.js';
-import { Link } from './connection/link.js';
-import { Requests } from './connection/requests.js';
-import { Targets } from './connection/search.js';
-import { ServerChoice } from './connection/server-choice.js';
-import { Session } from './connection/session.js';
-import type { ClientSettings } from './options.js';
-import type { Reader } from './readers/reader.js';
-import { Watches } from './readers/watch.js';
-import { AbortWatch } from './support/abort.js';
-import { Refusals } from './support/refusals.js';
-import { RunningClock } from './support/running-clock.js';
-import { atNextTick, tickMillis } from './support/ticker.js';
+import type { Clock, Timer } from '../base/clock.ts';
+import { hasCode, QuorateError } from '../base/errors.ts';
+import { progressBytes } from '../base/limits.ts';
+import type { Rng } from '../base/rng.ts';
+import { callOf, type EncodedCall, methods } from '../proto/client/api.ts';
+import type { Login } from '../proto/client/client-messages.ts';
+import type { ClientDialer } from '../transport/transport.ts';
+import { ClusterBinding, type ClusterMove } from './connection/cluster-binding.ts';
+import { Link } from './connection/link.ts';
+import { Requests } from './connection/requests.ts';
+import { Targets } from './connection/search.ts';
+import { ServerChoice } from './connection/server-choice.ts';
+import { Session } from './connection/session.ts';
+import type { ClientSettings } from './options.ts';
+import type { Reader } from './readers/reader.ts';
+import { Watches } from './readers/watch.ts';
+import { AbortWatch } from './support/abort.ts';
+import { Refusals } from './support/refusals.ts';
+import { RunningClock } from './support/running-clock.ts';
+import { atNextTick, tickMillis } from './support/ticker.ts';
 
 /** If a tick takes longer than this, the event loop is blocked. */
 const blockedMillis = 2 * tickMillis;

@@ -14,13 +14,13 @@ import {
   text,
   wholeFrom,
   wrong,
-} from '../base/arguments.js';
-import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.js';
-import { invalidInput, type QuorateError } from '../base/errors.js';
-import { loginBytesMax } from '../base/limits.js';
-import type { ClientDialer } from '../transport/transport.js';
-import { signal } from './arguments.js';
-import { defaultTargets } from './default-targets.js';
+} from '../base/arguments.ts';
+import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.ts';
+import { invalidInput, type QuorateError } from '../base/errors.ts';
+import { loginBytesMax } from '../base/limits.ts';
+import type { ClientDialer } from '../transport/transport.ts';
+import { signal } from './arguments.ts';
+import { defaultTargets } from './default-targets.ts';
 
 /** A server of this process, as `createServer` returns it. */
 export interface LocalServer {

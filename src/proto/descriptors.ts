@@ -6,7 +6,7 @@
 import { createFileRegistry, type FileRegistry, fromBinary } from '@bufbuild/protobuf';
 import { base64Decode } from '@bufbuild/protobuf/wire';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
-import { descriptorSet } from './generated/descriptors.js';
+import { descriptorSet } from './generated/descriptors.ts';
 
 let registry: FileRegistry | null = null;
 

@@ -5,10 +5,10 @@
  */
 
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
-import { joinBytes } from '../base/encoding/join-bytes.js';
-import { decodeUtf8 } from '../base/text/utf8.js';
+import { joinBytes } from '../base/encoding/join-bytes.ts';
+import { decodeUtf8 } from '../base/text/utf8.ts';
 
-export type { Decoded } from '../base/decoded.js';
+export type { Decoded } from '../base/decoded.ts';
 
 /** The generated codec of a message. */
 export interface MessageType<T = unknown> {

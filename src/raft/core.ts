@@ -5,9 +5,9 @@
  * Invariant: `step` accepts every input. It throws only when an internal invariant is broken.
  */
 
-import { assert } from '../base/assert.js';
-import { onChange } from './configuration/change.js';
-import type { Effect } from './effects.js';
+import { assert } from '../base/assert.ts';
+import { onChange } from './configuration/change.ts';
+import type { Effect } from './effects.ts';
 import {
   campaign,
   onLinkLost,
@@ -16,12 +16,12 @@ import {
   onVoteRequest,
   takeTurn,
   tickElection,
-} from './election/election.js';
-import { becomeFollower } from './election/roles.js';
-import { onTransfer } from './election/transfer.js';
-import { idleTicks } from './idle.js';
-import type { Input } from './inputs.js';
-import { assertConsistent } from './invariants.js';
+} from './election/election.ts';
+import { becomeFollower } from './election/roles.ts';
+import { onTransfer } from './election/transfer.ts';
+import { idleTicks } from './idle.ts';
+import type { Input } from './inputs.ts';
+import { assertConsistent } from './invariants.ts';
 import type {
   Append,
   AppendReply,
@@ -29,27 +29,27 @@ import type {
   HeartbeatReply,
   Message,
   ReadRequest,
-} from './messages.js';
-import { type RaftOptions, validateRaftOptions } from './options.js';
-import { onRead, onReadReply, onReadRequest, tickReads } from './reads/reads.js';
-import { completeConfigurationChange } from './replication/commit.js';
+} from './messages.ts';
+import { type RaftOptions, validateRaftOptions } from './options.ts';
+import { onRead, onReadReply, onReadRequest, tickReads } from './reads/reads.ts';
+import { completeConfigurationChange } from './replication/commit.ts';
 import {
   onAppend,
   onCommitted,
   onHeartbeat,
   rejectAppend,
   replyHeartbeat,
-} from './replication/follower.js';
+} from './replication/follower.ts';
 import {
   onAppendReply,
   onHeartbeatReply,
   onOwnDisk,
   onPropose,
   tickLeader,
-} from './replication/leader.js';
-import { onFetched, onSnapshotFailed, onUnreachable } from './replication/replication.js';
-import { CoreState, type RaftInit } from './state.js';
-import { type CoreStatus, statusOf } from './status.js';
+} from './replication/leader.ts';
+import { onFetched, onSnapshotFailed, onUnreachable } from './replication/replication.ts';
+import { CoreState, type RaftInit } from './state.ts';
+import { type CoreStatus, statusOf } from './status.ts';
 import {
   type Configuration,
   type Entry,
@@ -58,7 +58,7 @@ import {
   type MemberId,
   noMember,
   type Term,
-} from './types.js';
+} from './types.ts';
 
 export type { CoreStatus, RaftInit, RaftOptions };
 

@@ -13,9 +13,9 @@
  * Source: Raft thesis 10.2.1 (writing to the leader's disk in parallel); etcd-io/raft's Ready.
  */
 
-import type { ErrorCode } from '../base/errors.js';
-import type { Message } from './messages.js';
-import type { Configuration, Entry, HardState, Index, MemberId, Term } from './types.js';
+import type { ErrorCode } from '../base/errors.ts';
+import type { Message } from './messages.ts';
+import type { Configuration, Entry, HardState, Index, MemberId, Term } from './types.ts';
 
 /** The role of a server in its term. */
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';

@@ -6,10 +6,10 @@
  * server wakes.
  */
 
-import { quorumIndex } from './configuration/quorum.js';
-import type { Leading } from './replication/leading.js';
-import type { CoreState } from './state.js';
-import { noMember } from './types.js';
+import { quorumIndex } from './configuration/quorum.ts';
+import type { Leading } from './replication/leading.ts';
+import type { CoreState } from './state.ts';
+import { noMember } from './types.ts';
 
 /** A cluster is idle when it had no entry and no read for this many times the length of a pause. */
 const pausesBeforeIdle = 10;

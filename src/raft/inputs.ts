@@ -3,8 +3,8 @@
  * `read`, `change`, `transfer`). A closed union; `core.step` takes one and returns effects.
  */
 
-import type { Message } from './messages.js';
-import type { Entry, Index, LogBase, MemberChange, MemberId, Term } from './types.js';
+import type { Message } from './messages.ts';
+import type { Entry, Index, LogBase, MemberChange, MemberId, Term } from './types.ts';
 
 /** A proposed command. `accepted` or `rejected` repeats its `ref`. */
 export interface Proposal {

@@ -4,10 +4,10 @@
  * that step. Each check takes constant time, except that of a configuration.
  */
 
-import { assert } from '../base/assert.js';
-import { isJoint } from './configuration/quorum.js';
-import type { CoreState } from './state.js';
-import type { Configuration } from './types.js';
+import { assert } from '../base/assert.ts';
+import { isJoint } from './configuration/quorum.ts';
+import type { CoreState } from './state.ts';
+import type { Configuration } from './types.ts';
 
 /** Asserts the invariants of the core's state that must hold after every step. */
 export function assertConsistent(state: CoreState): void {

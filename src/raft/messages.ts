@@ -6,7 +6,7 @@
  * read index.
  */
 
-import type { Entry, Index, MemberId, Term } from './types.js';
+import type { Entry, Index, MemberId, Term } from './types.ts';
 
 interface Envelope {
   readonly from: MemberId;

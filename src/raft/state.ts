@@ -6,17 +6,17 @@
  * exactly while the role is leader; hard state is written before a promise based on it is sent.
  */
 
-import { assert } from '../base/assert.js';
-import type { ErrorCode } from '../base/errors.js';
-import { Rng } from '../base/rng.js';
-import { isVoter } from './configuration/quorum.js';
-import type { Effect, Role } from './effects.js';
-import type { Message } from './messages.js';
-import type { RaftOptions } from './options.js';
-import { FollowerReads } from './reads/read-queue.js';
-import type { Leading } from './replication/leading.js';
-import { type LogInit, RaftLog } from './replication/log.js';
-import { Timeouts } from './timeouts.js';
+import { assert } from '../base/assert.ts';
+import type { ErrorCode } from '../base/errors.ts';
+import { Rng } from '../base/rng.ts';
+import { isVoter } from './configuration/quorum.ts';
+import type { Effect, Role } from './effects.ts';
+import type { Message } from './messages.ts';
+import type { RaftOptions } from './options.ts';
+import { FollowerReads } from './reads/read-queue.ts';
+import type { Leading } from './replication/leading.ts';
+import { type LogInit, RaftLog } from './replication/log.ts';
+import { Timeouts } from './timeouts.ts';
 import {
   type Entry,
   type HardState,
@@ -24,7 +24,7 @@ import {
   type MemberId,
   noMember,
   type Term,
-} from './types.js';
+} from './types.ts';
 
 /** The initial state of a core: its own membership, its hard state and its log. */
 export interface RaftInit extends LogInit {

@@ -3,12 +3,12 @@
  * made on request and never on the hot path.
  */
 
-import { isJoint } from './configuration/quorum.js';
-import type { Role } from './effects.js';
-import type { Leading } from './replication/leading.js';
-import type { ProgressState } from './replication/progress.js';
-import type { CoreState } from './state.js';
-import type { Configuration, Index, MemberId, Term } from './types.js';
+import { isJoint } from './configuration/quorum.ts';
+import type { Role } from './effects.ts';
+import type { Leading } from './replication/leading.ts';
+import type { ProgressState } from './replication/progress.ts';
+import type { CoreState } from './state.ts';
+import type { Configuration, Index, MemberId, Term } from './types.ts';
 
 /** A follower, as its leader sees it. */
 interface FollowerStatus {

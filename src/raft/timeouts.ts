@@ -13,8 +13,8 @@
  * Only the speed of elections depends on this, never their safety.
  */
 
-import type { Rng } from '../base/rng.js';
-import type { RaftOptions } from './options.js';
+import type { Rng } from '../base/rng.ts';
+import type { RaftOptions } from './options.ts';
 
 /** The cap on the measured round trip, in multiples of `electionTicksMax`. Without a cap, a single
  * extremely slow link would lengthen the timeouts so much that no election is held. */

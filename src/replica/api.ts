@@ -6,10 +6,10 @@
  * loop.
  */
 
-import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../base/data.js';
-import type { ErrorInfo } from '../base/errors.js';
-import type { LeaseId } from '../base/lease-id.js';
-import type { Usage } from '../base/metrics/usage.js';
+import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../base/data.ts';
+import type { ErrorInfo } from '../base/errors.ts';
+import type { LeaseId } from '../base/lease-id.ts';
+import type { Usage } from '../base/metrics/usage.ts';
 import type {
   ClusterStatus,
   Consistency,
@@ -22,20 +22,20 @@ import type {
   StreamRecord,
   WatchRequest,
   WatchRow,
-} from '../proto/client/client-messages.js';
-import type { ClusterMember } from '../proto/client/member-events.js';
+} from '../proto/client/client-messages.ts';
+import type { ClusterMember } from '../proto/client/member-events.ts';
 import type {
   OperatorMethod,
   OperatorRequest,
   OperatorResponse,
-} from '../proto/client/operator-methods.js';
-import type { Entry, Index, MemberId, Term } from '../raft/types.js';
-import type { AuthView } from '../state/commands/auth-commands.js';
-import type { Reply } from '../state/commands/commands.js';
-import type { RangeOp, TxnOp } from '../state/commands/key-commands.js';
-import type { Machine } from '../state/machine.js';
-import type { ZnodeView } from '../state/zookeeper/znodes.js';
-import type { TransferPosition } from '../transport/messages/transfer-position.js';
+} from '../proto/client/operator-methods.ts';
+import type { Entry, Index, MemberId, Term } from '../raft/types.ts';
+import type { AuthView } from '../state/commands/auth-commands.ts';
+import type { Reply } from '../state/commands/commands.ts';
+import type { RangeOp, TxnOp } from '../state/commands/key-commands.ts';
+import type { Machine } from '../state/machine.ts';
+import type { ZnodeView } from '../state/zookeeper/znodes.ts';
+import type { TransferPosition } from '../transport/messages/transfer-position.ts';
 
 /** The requested value, or the error. */
 export type Outcome<T> =

@@ -4,17 +4,17 @@
  * durable.
  */
 
-import type { PeerAddresses } from '../base/encoding/address-list.js';
-import type { LogBase, Membership } from '../raft/types.js';
-import type { NotesStore } from '../storage/codecs/notes-codec.js';
-import type { DiskError } from '../storage/disk/disk.js';
-import type { LogStore, RecoveredLog, Scrub } from '../storage/log/log-store.js';
+import type { PeerAddresses } from '../base/encoding/address-list.ts';
+import type { LogBase, Membership } from '../raft/types.ts';
+import type { NotesStore } from '../storage/codecs/notes-codec.ts';
+import type { DiskError } from '../storage/disk/disk.ts';
+import type { LogStore, RecoveredLog, Scrub } from '../storage/log/log-store.ts';
 import type {
   IncomingSnapshot,
   SnapshotOffer,
   SnapshotStore,
-} from '../storage/snapshots/snapshot-store.js';
-import { type OpenedState, openState, type StateSources } from './checkpoints/open-state.js';
+} from '../storage/snapshots/snapshot-store.ts';
+import { type OpenedState, openState, type StateSources } from './checkpoints/open-state.ts';
 
 /** An open log and what was recovered from it. */
 export interface OpenedLog {

@@ -4,11 +4,11 @@
  * intervals, and finally that there is a leader again.
  */
 
-import type { Meters } from '../base/metrics/meters.js';
-import type { ClusterStatus } from '../proto/client/client-messages.js';
-import { majority } from '../raft/configuration/quorum.js';
-import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
-import type { PartDeps } from './part-deps.js';
+import type { Meters } from '../base/metrics/meters.ts';
+import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import { majority } from '../raft/configuration/quorum.ts';
+import type { Configuration, MemberId, MemberInfo } from '../raft/types.ts';
+import type { PartDeps } from './part-deps.ts';
 
 /** How often the reason for having no leader is checked, milliseconds. */
 const checkMillis = 500;

@@ -3,12 +3,12 @@
  * uses with `PartDeps`, and adds its own.
  */
 
-import type { Clock } from '../base/clock.js';
-import type { Log } from '../base/log.js';
-import type { RaftCore } from '../raft/core.js';
-import type { Reply } from '../state/commands/commands.js';
-import type { Outcome } from './api.js';
-import type { Driver, Refs } from './consensus/driver.js';
+import type { Clock } from '../base/clock.ts';
+import type { Log } from '../base/log.ts';
+import type { RaftCore } from '../raft/core.ts';
+import type { Reply } from '../state/commands/commands.ts';
+import type { Outcome } from './api.ts';
+import type { Driver, Refs } from './consensus/driver.ts';
 
 /** The size and free space of the disk that holds the data directory. */
 export interface DiskSpace {

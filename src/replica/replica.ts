@@ -9,15 +9,15 @@
  * and the next `Replica` reads them.
  */
 
-import type { Clock } from '../base/clock.js';
-import type { ErrorInfo } from '../base/errors.js';
-import { leasesMax } from '../base/limits.js';
-import type { Log } from '../base/log.js';
-import type { Usage } from '../base/metrics/usage.js';
-import type { Rng } from '../base/rng.js';
-import { RaftCore, type RaftOptions } from '../raft/core.js';
-import type { Role } from '../raft/effects.js';
-import type { Message } from '../raft/messages.js';
+import type { Clock } from '../base/clock.ts';
+import type { ErrorInfo } from '../base/errors.ts';
+import { leasesMax } from '../base/limits.ts';
+import type { Log } from '../base/log.ts';
+import type { Usage } from '../base/metrics/usage.ts';
+import type { Rng } from '../base/rng.ts';
+import { RaftCore, type RaftOptions } from '../raft/core.ts';
+import type { Role } from '../raft/effects.ts';
+import type { Message } from '../raft/messages.ts';
 import {
   type Configuration,
   type Entry,
@@ -27,45 +27,45 @@ import {
   type Membership,
   noMember,
   type Term,
-} from '../raft/types.js';
-import type { Reply } from '../state/commands/commands.js';
-import { sharedEntriesVersion } from '../state/commands/shared-entry.js';
-import type { Machine } from '../state/machine.js';
-import { sessionsMax } from '../state/sessions/sessions.js';
-import type { MachineVersions } from '../state/versions.js';
-import type { Halt } from '../storage/codecs/notes-codec.js';
-import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
-import type { RecordSource, StateHash } from '../transport/messages/member-record.js';
-import type { Channel, PeerId, Transport } from '../transport/transport.js';
-import type { CommandOutcome, ReplicaApi } from './api.js';
-import { guardedReads } from './checkpoints/guarded-store.js';
-import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
+} from '../raft/types.ts';
+import type { Reply } from '../state/commands/commands.ts';
+import { sharedEntriesVersion } from '../state/commands/shared-entry.ts';
+import type { Machine } from '../state/machine.ts';
+import { sessionsMax } from '../state/sessions/sessions.ts';
+import type { MachineVersions } from '../state/versions.ts';
+import type { Halt } from '../storage/codecs/notes-codec.ts';
+import type { LogStore, WriteTimes } from '../storage/log/log-store.ts';
+import type { RecordSource, StateHash } from '../transport/messages/member-record.ts';
+import type { Channel, PeerId, Transport } from '../transport/transport.ts';
+import type { CommandOutcome, ReplicaApi } from './api.ts';
+import { guardedReads } from './checkpoints/guarded-store.ts';
+import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.ts';
 import {
   Driver,
   type DriverEvents,
   logNote,
   type Refs,
   type RejectedRequest,
-} from './consensus/driver.js';
-import { PendingAuth } from './consensus/pending-auth.js';
-import { Reads } from './consensus/reads.js';
-import { isKeepalive, Requests } from './consensus/requests.js';
-import { RoundTripTracker } from './consensus/round-trip-tracker.js';
-import { VersionGate } from './consensus/version-gate.js';
-import { closeOpened, type DataDirectory, type OpenedLog } from './data-directory.js';
-import { DiskAlarm, type DiskNews } from './health/disk-alarm.js';
-import { FullMembers } from './health/full-members.js';
-import { HistoryGuard } from './health/history-guard.js';
-import { RetentionAlarm } from './health/retention-alarm.js';
-import { StateCheck, strangeState } from './health/state-check.js';
-import { type StateBounds, StateQuota, type StateQuotaDeps } from './health/state-quota.js';
-import { Keepalives, LeaseManager } from './leases/lease-manager.js';
-import { ForwardedQueue } from './links/forwarded-queue.js';
-import { MemberLinks } from './links/member-links.js';
-import type { Peers } from './links/peers.js';
-import { ReadHolds } from './reads/read-holds.js';
-import { RecordReader } from './reads/record-reader.js';
-import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshots/member-snapshots.js';
+} from './consensus/driver.ts';
+import { PendingAuth } from './consensus/pending-auth.ts';
+import { Reads } from './consensus/reads.ts';
+import { isKeepalive, Requests } from './consensus/requests.ts';
+import { RoundTripTracker } from './consensus/round-trip-tracker.ts';
+import { VersionGate } from './consensus/version-gate.ts';
+import { closeOpened, type DataDirectory, type OpenedLog } from './data-directory.ts';
+import { DiskAlarm, type DiskNews } from './health/disk-alarm.ts';
+import { FullMembers } from './health/full-members.ts';
+import { HistoryGuard } from './health/history-guard.ts';
+import { RetentionAlarm } from './health/retention-alarm.ts';
+import { StateCheck, strangeState } from './health/state-check.ts';
+import { type StateBounds, StateQuota, type StateQuotaDeps } from './health/state-quota.ts';
+import { Keepalives, LeaseManager } from './leases/lease-manager.ts';
+import { ForwardedQueue } from './links/forwarded-queue.ts';
+import { MemberLinks } from './links/member-links.ts';
+import type { Peers } from './links/peers.ts';
+import { ReadHolds } from './reads/read-holds.ts';
+import { RecordReader } from './reads/record-reader.ts';
+import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshots/member-snapshots.ts';
 
 /** Settings of a replica. */
 export interface ReplicaOptions extends MemberSnapshotsOptions {

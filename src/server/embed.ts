@@ -5,11 +5,11 @@
  */
 
 import * as v from 'valibot';
-import { callback, having, optionsOf, take, text } from '../base/arguments.js';
-import { invalidInput } from '../base/errors.js';
-import type { Log } from '../base/log.js';
-import type { Server } from './server.js';
-import type { ServerConfig } from './settings/config.js';
+import { callback, having, optionsOf, take, text } from '../base/arguments.ts';
+import { invalidInput } from '../base/errors.ts';
+import type { Log } from '../base/log.ts';
+import type { Server } from './server.ts';
+import type { ServerConfig } from './settings/config.ts';
 
 /** Settings of an embedded server: those of docs/reference/configuration.md, in camel case. Times
  * are milliseconds, and sizes are bytes. */
@@ -85,9 +85,9 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   // The server's code is loaded only here, because most programs are only clients, and a server is
   // ten times the code.
   const [{ readConfig, withAbsolutePaths }, { startServer }, { stderrLog }] = await Promise.all([
-    import('./settings/config.js'),
-    import('./server.js'),
-    import('./process/stderr-log.js'),
+    import('./settings/config.ts'),
+    import('./server.ts'),
+    import('./process/stderr-log.ts'),
   ]);
   const { QUORATE_SECRET_FILE } = process.env;
   const environment = own.secret === undefined ? { QUORATE_SECRET_FILE } : {};
@@ -103,7 +103,7 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
 }
 
 async function nameWithoutId({ data, restoreFrom }: ServerConfig): Promise<string> {
-  const { serverNameIn, uniqueServerName } = await import('./data-directory/server-name.js');
+  const { serverNameIn, uniqueServerName } = await import('./data-directory/server-name.ts');
   const kept = await serverNameIn(data);
   if (kept === null && restoreFrom !== null) {
     throw invalidInput('restoreFrom needs id: only the same name can continue a failed restore');

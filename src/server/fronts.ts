@@ -6,30 +6,30 @@
 import { mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClientMemory } from '../api/admission/client-memory.js';
-import { Audit } from '../api/auth/audit.js';
-import type { Front } from '../api/common/front.js';
-import type { StoreFile } from '../api/etcd/etcd-context.js';
-import { GrpcFront } from '../api/http/grpc-front.js';
-import { HttpFront } from '../api/metrics/http-front.js';
-import { batchDefaults } from '../api/quorate/batch/multiplexers.js';
-import type { Log } from '../base/log.js';
-import type { Meters } from '../base/metrics/meters.js';
-import type { Usage } from '../base/metrics/usage.js';
-import { nodeClock } from '../base/node-clock.js';
-import type { BackupFile, SaveBackup } from '../console/backend/backups.js';
-import { ConsoleFront, type ConsoleFrontDeps } from '../console/backend/console-front.js';
-import type { PageFile } from '../console/backend/responses.js';
-import type { Timeline } from '../console/backend/timeline.js';
-import { guardedClock } from '../replica/checkpoints/guarded-store.js';
-import { streamsFitting } from '../transport/libp2p/transport-options.js';
-import { staysOnThisHost } from '../transport/network/socket-path.js';
-import { nodeLogins } from './auth/node-logins.js';
-import type { Security } from './auth/security.js';
-import type { ServerConfig } from './settings/config.js';
-import { apisOf, hostNamesOf, metricsTlsOf, usesTls } from './settings/http-settings.js';
-import { memoryBudget, memoryUsages } from './settings/memory-budget.js';
-import { adminServerOf, createZooKeeperFront } from './settings/zookeeper-settings.js';
+import { ClientMemory } from '../api/admission/client-memory.ts';
+import { Audit } from '../api/auth/audit.ts';
+import type { Front } from '../api/common/front.ts';
+import type { StoreFile } from '../api/etcd/etcd-context.ts';
+import { GrpcFront } from '../api/http/grpc-front.ts';
+import { HttpFront } from '../api/metrics/http-front.ts';
+import { batchDefaults } from '../api/quorate/batch/multiplexers.ts';
+import type { Log } from '../base/log.ts';
+import type { Meters } from '../base/metrics/meters.ts';
+import type { Usage } from '../base/metrics/usage.ts';
+import { nodeClock } from '../base/node-clock.ts';
+import type { BackupFile, SaveBackup } from '../console/backend/backups.ts';
+import { ConsoleFront, type ConsoleFrontDeps } from '../console/backend/console-front.ts';
+import type { PageFile } from '../console/backend/responses.ts';
+import type { Timeline } from '../console/backend/timeline.ts';
+import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
+import { streamsFitting } from '../transport/libp2p/transport-options.ts';
+import { staysOnThisHost } from '../transport/network/socket-path.ts';
+import { nodeLogins } from './auth/node-logins.ts';
+import type { Security } from './auth/security.ts';
+import type { ServerConfig } from './settings/config.ts';
+import { apisOf, hostNamesOf, metricsTlsOf, usesTls } from './settings/http-settings.ts';
+import { memoryBudget, memoryUsages } from './settings/memory-budget.ts';
+import { adminServerOf, createZooKeeperFront } from './settings/zookeeper-settings.ts';
 
 export interface FrontsDeps {
   readonly log: Log;
@@ -121,7 +121,7 @@ let files: ReadonlyMap<string, PageFile> | null = null;
 
 /** The files of the web console, by path. They are loaded when a browser first asks. */
 async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
-  const { consoleFiles } = await import('./console-files.js');
+  const { consoleFiles } = await import('./console-files.ts');
   files ??= new Map(
     Object.entries(consoleFiles()).map(([path, file]) => [
       path,

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { unlessThrown } from '../base/errors.js';
+import { unlessThrown } from '../base/errors.ts';
 
 /** Length of a host id: enough that two of a thousand hosts practically never get the same id. */
 const hexDigits = 12;

@@ -3,11 +3,11 @@
  * name that does not resolve leads elsewhere, and so does a port that another host forwards here.
  */
 
-import { hostOf, isWildcardHost, portOf } from '../base/encoding/addresses.js';
-import { resolveHost } from '../transport/network/addresses.js';
-import { isOwnHost } from '../transport/network/socket-path.js';
-import type { ServerConfig } from './settings/config.js';
-import { seedSources } from './settings/seed-sources.js';
+import { hostOf, isWildcardHost, portOf } from '../base/encoding/addresses.ts';
+import { resolveHost } from '../transport/network/addresses.ts';
+import { isOwnHost } from '../transport/network/socket-path.ts';
+import type { ServerConfig } from './settings/config.ts';
+import { seedSources } from './settings/seed-sources.ts';
 
 /** Whether all IP addresses of the host in `host:port` belong to this machine. */
 export async function isOnThisMachine(address: string): Promise<boolean> {

@@ -3,7 +3,7 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { QuorateError } from '../base/errors.js';
+import { QuorateError } from '../base/errors.ts';
 
 /** Reads the version from package.json, which is beside both src and dist. */
 export function programVersion(): string {

@@ -4,13 +4,13 @@
  */
 
 import * as v from 'valibot';
-import { having, optionsOf } from '../base/arguments.js';
-import { QuorateError } from '../base/errors.js';
-import { nodeClock } from '../base/node-clock.js';
-import { abortReason, until } from '../client/support/abort.js';
-import type { ReplicaApi } from '../replica/api.js';
-import { noKeys } from '../state/commands/built-commands.js';
-import type { Supervisor } from './supervisor.js';
+import { having, optionsOf } from '../base/arguments.ts';
+import { QuorateError } from '../base/errors.ts';
+import { nodeClock } from '../base/node-clock.ts';
+import { abortReason, until } from '../client/support/abort.ts';
+import type { ReplicaApi } from '../replica/api.ts';
+import { noKeys } from '../state/commands/built-commands.ts';
+import type { Supervisor } from './supervisor.ts';
 
 /** The pause between two checks of a server that is not ready, milliseconds. A join takes several
  * times as long. */

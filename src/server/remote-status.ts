@@ -2,22 +2,22 @@
  * Requests the status of another server, as a client does.
  */
 
-import { type Address, formatAddress, isWildcardHost } from '../base/encoding/addresses.js';
-import { nodeClock } from '../base/node-clock.js';
+import { type Address, formatAddress, isWildcardHost } from '../base/encoding/addresses.ts';
+import { nodeClock } from '../base/node-clock.ts';
 import {
   type ClientDialerOptions,
   createClientDialer,
-} from '../client/connection/client-dialer.js';
+} from '../client/connection/client-dialer.ts';
 import {
   batchResponseOf,
   callOf,
   methods,
   responseOf,
   statusOf as statusIn,
-} from '../proto/client/api.js';
-import type { ClusterStatus } from '../proto/client/client-messages.js';
-import { BatchRequest, StatusResponse } from '../proto/generated/quorate/v1/quorate.js';
-import { encode } from '../proto/protobuf.js';
+} from '../proto/client/api.ts';
+import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import { BatchRequest, StatusResponse } from '../proto/generated/quorate/v1/quorate.ts';
+import { encode } from '../proto/protobuf.ts';
 
 /** Time limit for the answer of one server, milliseconds. */
 const answerMillisMax = 2000;

@@ -4,41 +4,41 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { QuorateError } from '../base/errors.js';
-import type { Log } from '../base/log.js';
-import { Meters } from '../base/metrics/meters.js';
-import { backgroundClock, nodeClock } from '../base/node-clock.js';
-import { createClientDialer } from '../client/connection/client-dialer.js';
-import { Timeline } from '../console/backend/timeline.js';
-import type { ClusterStatus } from '../proto/client/client-messages.js';
-import { guardedClock } from '../replica/checkpoints/guarded-store.js';
-import { peerIdOfKey } from '../transport/libp2p/peer-key.js';
-import { localStreams } from '../transport/network/local-stream.js';
-import type { ClientDialer } from '../transport/transport.js';
-import { securityOf } from './auth/security.js';
-import { continuousBackups } from './backup/backups.js';
-import { connectionTo, saveByCommand } from './backup/commands.js';
-import { restoreAtStart } from './backup/restore-at-start.js';
-import { heedNote } from './cluster-note/lost-data.js';
+import { QuorateError } from '../base/errors.ts';
+import type { Log } from '../base/log.ts';
+import { Meters } from '../base/metrics/meters.ts';
+import { backgroundClock, nodeClock } from '../base/node-clock.ts';
+import { createClientDialer } from '../client/connection/client-dialer.ts';
+import { Timeline } from '../console/backend/timeline.ts';
+import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
+import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
+import { localStreams } from '../transport/network/local-stream.ts';
+import type { ClientDialer } from '../transport/transport.ts';
+import { securityOf } from './auth/security.ts';
+import { continuousBackups } from './backup/backups.ts';
+import { connectionTo, saveByCommand } from './backup/commands.ts';
+import { restoreAtStart } from './backup/restore-at-start.ts';
+import { heedNote } from './cluster-note/lost-data.ts';
 import {
   type DirectoryDeps,
   type OpenDirectory,
   openDataDirectory,
-} from './data-directory/data-directory.js';
-import { repairDirectory } from './data-directory/repair.js';
-import type { Fleet } from './fleet/fleet.js';
-import { ServerFleet } from './fleet/server-fleet.js';
-import { createFronts } from './fronts.js';
-import { socketsMax } from './process/open-files.js';
-import type { Ask } from './process/terminal.js';
-import { type ReadyOptions, whenReady } from './readiness.js';
-import { type RunDeps, RunningServer } from './running-server.js';
-import { ServerSecret } from './secret/server-secret.js';
-import type { ServerConfig } from './settings/config.js';
-import { settingsSummary } from './settings/settings-summary.js';
-import { type StopOptions, type Stopping, stoppingOf } from './stopping.js';
-import { type ServerEnd, Supervisor } from './supervisor.js';
-import { tracesOf } from './traces/trace-settings.js';
+} from './data-directory/data-directory.ts';
+import { repairDirectory } from './data-directory/repair.ts';
+import type { Fleet } from './fleet/fleet.ts';
+import { ServerFleet } from './fleet/server-fleet.ts';
+import { createFronts } from './fronts.ts';
+import { socketsMax } from './process/open-files.ts';
+import type { Ask } from './process/terminal.ts';
+import { type ReadyOptions, whenReady } from './readiness.ts';
+import { type RunDeps, RunningServer } from './running-server.ts';
+import { ServerSecret } from './secret/server-secret.ts';
+import type { ServerConfig } from './settings/config.ts';
+import { settingsSummary } from './settings/settings-summary.ts';
+import { type StopOptions, type Stopping, stoppingOf } from './stopping.ts';
+import { type ServerEnd, Supervisor } from './supervisor.ts';
+import { tracesOf } from './traces/trace-settings.ts';
 
 /** What the program around a server provides. @internal */
 export interface ServerSurroundings {

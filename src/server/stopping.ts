@@ -5,10 +5,10 @@
 
 import { constants } from 'node:os';
 import * as v from 'valibot';
-import { flag, optionsOf } from '../base/arguments.js';
-import { nodeClock } from '../base/node-clock.js';
-import { handOverMillisMax } from '../cluster/membership/orderly-stop.js';
-import type { Supervisor } from './supervisor.js';
+import { flag, optionsOf } from '../base/arguments.ts';
+import { nodeClock } from '../base/node-clock.ts';
+import { handOverMillisMax } from '../cluster/membership/orderly-stop.ts';
+import type { Supervisor } from './supervisor.ts';
 
 /** Options of `server.stop()`. */
 export interface StopOptions {

@@ -10,10 +10,10 @@
  * everything set aside is so on disk.
  */
 
-import type { UsageSource } from '../base/metrics/usage.js';
-import type { ClusterStatus } from '../proto/client/client-messages.js';
-import type { KeptSecret } from '../transport/network/kept-secrets.js';
-import type { ClientStream } from '../transport/transport.js';
+import type { UsageSource } from '../base/metrics/usage.ts';
+import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import type { KeptSecret } from '../transport/network/kept-secrets.ts';
+import type { ClientStream } from '../transport/transport.ts';
 
 /** What a server passes on to itself when it restarts within its process. */
 export interface RunHints {

@@ -10,8 +10,8 @@ import {
   u64,
   type Variant,
   type Variants,
-} from '../base/encoding/format.js';
-import type { SessionTag } from '../base/sessions/session-tag.js';
+} from '../base/encoding/format.ts';
+import type { SessionTag } from '../base/sessions/session-tag.ts';
 
 /**
  * The effect of a command on disk and memory use. When space runs out, a leader must still accept

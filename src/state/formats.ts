@@ -11,8 +11,8 @@ import type {
   CommandWeight,
   HasStream,
   RowFormat,
-} from './command-format.js';
-import { authCommands } from './commands/auth-commands.js';
+} from './command-format.ts';
+import { authCommands } from './commands/auth-commands.ts';
 import {
   alarmCommands,
   lifecycleCommands,
@@ -20,15 +20,15 @@ import {
   policyCommands,
   sessionCommands,
   versionCommands,
-} from './commands/cluster-commands.js';
-import type { Command } from './commands/commands.js';
-import { groupCommands } from './commands/group-commands.js';
-import { leaseCommands } from './commands/lease-commands.js';
-import { sharedCommands } from './commands/shared-entry.js';
-import { idempotencyCommands, keyCommands } from './keys/key-format.js';
-import { type Kind, type StateRow, stateRows } from './snapshots/state-rows.js';
-import { streamCommands } from './streams/stream-format.js';
-import { znodeCommands } from './zookeeper/znode-commands.js';
+} from './commands/cluster-commands.ts';
+import type { Command } from './commands/commands.ts';
+import { groupCommands } from './commands/group-commands.ts';
+import { leaseCommands } from './commands/lease-commands.ts';
+import { sharedCommands } from './commands/shared-entry.ts';
+import { idempotencyCommands, keyCommands } from './keys/key-format.ts';
+import { type Kind, type StateRow, stateRows } from './snapshots/state-rows.ts';
+import { streamCommands } from './streams/stream-format.ts';
+import { znodeCommands } from './zookeeper/znode-commands.ts';
 
 const commands = {
   policy: policyCommands,

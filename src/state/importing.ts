@@ -8,16 +8,16 @@
  * the import throws StateRowError.
  */
 
-import type { KeyValue } from '../base/data.js';
-import { formatLeaseId, type LeaseId } from '../base/lease-id.js';
-import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../base/limits.js';
-import { byteText } from '../base/text/byte-text.js';
-import type { LogBase } from '../raft/types.js';
-import { Machine, MachineParts } from './machine.js';
-import { numbersBehind } from './new-cluster.js';
-import type { Rows } from './rows/rows.js';
-import { type RowsOf, StateRowError } from './snapshots/state-rows.js';
-import { ZnodeImporting } from './zookeeper/znode-importing.js';
+import type { KeyValue } from '../base/data.ts';
+import { formatLeaseId, type LeaseId } from '../base/lease-id.ts';
+import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../base/limits.ts';
+import { byteText } from '../base/text/byte-text.ts';
+import type { LogBase } from '../raft/types.ts';
+import { Machine, MachineParts } from './machine.ts';
+import { numbersBehind } from './new-cluster.ts';
+import type { Rows } from './rows/rows.ts';
+import { type RowsOf, StateRowError } from './snapshots/state-rows.ts';
+import { ZnodeImporting } from './zookeeper/znode-importing.ts';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
 

@@ -8,24 +8,24 @@
  * Invariant: equal sequences of entries, applied to equal states, give equal states and replies.
  */
 
-import { assert } from '../base/assert.js';
-import type { KeyResult, StreamState } from '../base/data.js';
-import type { ErrorInfo } from '../base/errors.js';
-import { keyAnswerBytesMax } from '../base/limits.js';
-import type { SessionTag } from '../base/sessions/session-tag.js';
-import type { Configuration, ConfigurationAt, Index, LogBase, Term } from '../raft/types.js';
-import { Auth } from './auth/auth.js';
-import { LeaseHolders } from './auth/lease-holders.js';
-import { StoredBytes } from './auth/stored-bytes.js';
-import { WriteRates } from './auth/write-rates.js';
-import { Alarms } from './cluster/alarms.js';
-import { type ClusterStage, Lifecycle } from './cluster/lifecycle.js';
-import { MemberListings } from './cluster/member-listings.js';
-import { Members } from './cluster/members.js';
-import { PolicySettings } from './cluster/policy-settings.js';
-import type { AuthView, Caller } from './commands/auth-commands.js';
-import { needOf } from './commands/built-commands.js';
-import type { Alarm, Listings } from './commands/cluster-commands.js';
+import { assert } from '../base/assert.ts';
+import type { KeyResult, StreamState } from '../base/data.ts';
+import type { ErrorInfo } from '../base/errors.ts';
+import { keyAnswerBytesMax } from '../base/limits.ts';
+import type { SessionTag } from '../base/sessions/session-tag.ts';
+import type { Configuration, ConfigurationAt, Index, LogBase, Term } from '../raft/types.ts';
+import { Auth } from './auth/auth.ts';
+import { LeaseHolders } from './auth/lease-holders.ts';
+import { StoredBytes } from './auth/stored-bytes.ts';
+import { WriteRates } from './auth/write-rates.ts';
+import { Alarms } from './cluster/alarms.ts';
+import { type ClusterStage, Lifecycle } from './cluster/lifecycle.ts';
+import { MemberListings } from './cluster/member-listings.ts';
+import { Members } from './cluster/members.ts';
+import { PolicySettings } from './cluster/policy-settings.ts';
+import type { AuthView, Caller } from './commands/auth-commands.ts';
+import { needOf } from './commands/built-commands.ts';
+import type { Alarm, Listings } from './commands/cluster-commands.ts';
 import type {
   ApplyMeta,
   Command,
@@ -35,36 +35,36 @@ import type {
   SharedWrite,
   SingleReply,
   WriteOnce,
-} from './commands/commands.js';
-import { isReadOnly, type PutOp, type RangeOp, type TxnOp } from './commands/key-commands.js';
-import { rejectedWith } from './commands/rejected.js';
-import { kindOf, kinds } from './formats.js';
-import { Idempotency } from './idempotency/idempotency.js';
-import { FrozenKeys } from './keys/frozen-keys.js';
-import { KeyScan } from './keys/key-scan.js';
-import { KeyTransactions } from './keys/key-transaction.js';
-import { validateKeyOp } from './keys/key-validation.js';
-import { type KeyStoreView, KeyValues } from './keys/key-values.js';
-import { Leases, type LeaseView } from './leases/leases.js';
-import { floorAt, numbersBehind } from './new-cluster.js';
-import { Groups } from './queues/groups.js';
-import { type RowBatch, Rows } from './rows/rows.js';
-import { StoredRows } from './rows/stored-rows.js';
-import { Sessions } from './sessions/sessions.js';
-import type { FrozenState, Kind, PolicyState } from './snapshots/state-rows.js';
+} from './commands/commands.ts';
+import { isReadOnly, type PutOp, type RangeOp, type TxnOp } from './commands/key-commands.ts';
+import { rejectedWith } from './commands/rejected.ts';
+import { kindOf, kinds } from './formats.ts';
+import { Idempotency } from './idempotency/idempotency.ts';
+import { FrozenKeys } from './keys/frozen-keys.ts';
+import { KeyScan } from './keys/key-scan.ts';
+import { KeyTransactions } from './keys/key-transaction.ts';
+import { validateKeyOp } from './keys/key-validation.ts';
+import { type KeyStoreView, KeyValues } from './keys/key-values.ts';
+import { Leases, type LeaseView } from './leases/leases.ts';
+import { floorAt, numbersBehind } from './new-cluster.ts';
+import { Groups } from './queues/groups.ts';
+import { type RowBatch, Rows } from './rows/rows.ts';
+import { StoredRows } from './rows/stored-rows.ts';
+import { Sessions } from './sessions/sessions.ts';
+import type { FrozenState, Kind, PolicyState } from './snapshots/state-rows.ts';
 import {
   chained,
   type FreezeScope,
   type StatePart,
   type Timed,
   type Weight,
-} from './state-part.js';
-import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
-import { RetainedRecords } from './streams/retained-records.js';
-import { StreamTable } from './streams/stream-table.js';
-import { Streams, type StreamsView } from './streams/streams.js';
-import { VersionActive } from './versions.js';
-import { Znodes, type ZnodeView } from './zookeeper/znodes.js';
+} from './state-part.ts';
+import { type EntryRange, RetainedRanges } from './streams/retained-ranges.ts';
+import { RetainedRecords } from './streams/retained-records.ts';
+import { StreamTable } from './streams/stream-table.ts';
+import { Streams, type StreamsView } from './streams/streams.ts';
+import { VersionActive } from './versions.ts';
+import { Znodes, type ZnodeView } from './zookeeper/znodes.ts';
 
 const restoreEnds: ErrorInfo = { code: 'STOPPING', message: 'the restore ends' };
 

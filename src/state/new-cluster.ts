@@ -10,10 +10,10 @@
  * Source: docs/adr/0032.
  */
 
-import { revisionSkippedMax } from '../base/limits.js';
-import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.js';
-import { table } from './rows/tables.js';
-import type { HistoryRow, StateRow } from './snapshots/state-rows.js';
+import { revisionSkippedMax } from '../base/limits.ts';
+import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.ts';
+import { table } from './rows/tables.ts';
+import type { HistoryRow, StateRow } from './snapshots/state-rows.ts';
 
 /** A time in 2001, in microseconds since 1970. A clock that shows less was never set. */
 const clockMicrosMin = 1_000_000_000_000_000;

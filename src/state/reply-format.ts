@@ -3,18 +3,18 @@
  * leader sends them to the server that has forwarded a command.
  */
 
-import { list, record, u16, union, type Variants } from '../base/encoding/format.js';
-import { error } from '../base/encoding/rejection-format.js';
-import { logPosition } from './command-format.js';
-import { authReplies } from './commands/auth-commands.js';
-import { clusterReplies } from './commands/cluster-commands.js';
-import type { Reply, SingleReply } from './commands/commands.js';
-import { groupReplies } from './commands/group-commands.js';
-import { leaseReplies } from './commands/lease-commands.js';
-import { sharedWritesMax } from './commands/shared-entry.js';
-import { keyReplies } from './keys/key-format.js';
-import { streamReplies } from './streams/stream-format.js';
-import { znodeReplies } from './zookeeper/znode-commands.js';
+import { list, record, u16, union, type Variants } from '../base/encoding/format.ts';
+import { error } from '../base/encoding/rejection-format.ts';
+import { logPosition } from './command-format.ts';
+import { authReplies } from './commands/auth-commands.ts';
+import { clusterReplies } from './commands/cluster-commands.ts';
+import type { Reply, SingleReply } from './commands/commands.ts';
+import { groupReplies } from './commands/group-commands.ts';
+import { leaseReplies } from './commands/lease-commands.ts';
+import { sharedWritesMax } from './commands/shared-entry.ts';
+import { keyReplies } from './keys/key-format.ts';
+import { streamReplies } from './streams/stream-format.ts';
+import { znodeReplies } from './zookeeper/znode-commands.ts';
 
 const single: Variants<SingleReply, 'kind'> = {
   ...clusterReplies,

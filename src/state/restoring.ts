@@ -5,13 +5,13 @@
  * been cut off.
  */
 
-import { PackedRows } from '../base/encoding/packed-rows.js';
-import type { LogBase } from '../raft/types.js';
-import { kindOf, kinds, rowFormats } from './formats.js';
-import { Machine, MachineParts } from './machine.js';
-import { Rows } from './rows/rows.js';
-import { type FrozenState, type StateRow, StateRowError } from './snapshots/state-rows.js';
-import type { StatePart } from './state-part.js';
+import { PackedRows } from '../base/encoding/packed-rows.ts';
+import type { LogBase } from '../raft/types.ts';
+import { kindOf, kinds, rowFormats } from './formats.ts';
+import { Machine, MachineParts } from './machine.ts';
+import { Rows } from './rows/rows.ts';
+import { type FrozenState, type StateRow, StateRowError } from './snapshots/state-rows.ts';
+import type { StatePart } from './state-part.ts';
 
 /** The position of each kind of row in a snapshot's order. A row must not have a lower rank than
  * the row before it; kinds with equal ranks may be mixed. */

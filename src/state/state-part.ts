@@ -7,9 +7,9 @@
  * its own pace.
  */
 
-import type { LogBase } from '../raft/types.js';
-import type { ApplyMeta, Command, Reply } from './commands/commands.js';
-import type { StateRow } from './snapshots/state-rows.js';
+import type { LogBase } from '../raft/types.ts';
+import type { ApplyMeta, Command, Reply } from './commands/commands.ts';
+import type { StateRow } from './snapshots/state-rows.ts';
 
 /** The estimated size of a part of the state, bytes. */
 export interface Weight {

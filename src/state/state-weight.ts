@@ -2,12 +2,12 @@
  * Estimates how much memory a command may take, before it is applied.
  */
 
-import type { HasStream } from './command-format.js';
-import { type Command, operationsOf } from './commands/commands.js';
-import type { KeyOp } from './commands/key-commands.js';
-import { addsKey, addsRecords } from './commands/op-traits.js';
-import { shortBoundBytesMax } from './keys/key-span.js';
-import { borderCopies } from './rows/sections.js';
+import type { HasStream } from './command-format.ts';
+import { type Command, operationsOf } from './commands/commands.ts';
+import type { KeyOp } from './commands/key-commands.ts';
+import { addsKey, addsRecords } from './commands/op-traits.ts';
+import { shortBoundBytesMax } from './keys/key-span.ts';
+import { borderCopies } from './rows/sections.ts';
 
 /** Upper estimates of heap memory in bytes: the first for a stream or a user, the second for a
  * lease. */

@@ -11,10 +11,10 @@
  * Source: docs/adr/0011.
  */
 
-import type { VersionCommand } from './commands/cluster-commands.js';
-import type { ApplyMeta, Command, Reply } from './commands/commands.js';
-import { commandFormats } from './formats.js';
-import type { StatePart } from './state-part.js';
+import type { VersionCommand } from './commands/cluster-commands.ts';
+import type { ApplyMeta, Command, Reply } from './commands/commands.ts';
+import { commandFormats } from './formats.ts';
+import type { StatePart } from './state-part.ts';
 
 /** The versions of the machine that a program supports. */
 export interface MachineVersions {

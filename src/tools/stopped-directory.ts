@@ -5,22 +5,22 @@
 
 import * as fs from 'node:fs';
 import { join, resolve } from 'node:path';
-import { QuorateError } from '../base/errors.js';
-import { silentLog } from '../base/log.js';
-import { nodeClock } from '../base/node-clock.js';
-import type { Membership } from '../raft/types.js';
-import { directoryAt } from '../server/data-directory/directory-access.js';
-import { shortageIn } from '../server/data-directory/full-disk.js';
+import { QuorateError } from '../base/errors.ts';
+import { silentLog } from '../base/log.ts';
+import { nodeClock } from '../base/node-clock.ts';
+import type { Membership } from '../raft/types.ts';
+import { directoryAt } from '../server/data-directory/directory-access.ts';
+import { shortageIn } from '../server/data-directory/full-disk.ts';
 import {
   migrateDirectory,
   olderFormatOf,
   peekIdentity,
-} from '../server/migrations/migrate-directory.js';
-import type { MigrationProgress } from '../server/migrations/migration.js';
-import type { Identity } from '../storage/directory/directory-files.js';
-import { promised } from '../storage/disk/disk-errors.js';
-import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
-import { temporaryDirectoryIn } from './temporary-store.js';
+} from '../server/migrations/migrate-directory.ts';
+import type { MigrationProgress } from '../server/migrations/migration.ts';
+import type { Identity } from '../storage/directory/directory-files.ts';
+import { promised } from '../storage/disk/disk-errors.ts';
+import { type OpenedWal, openWal } from '../storage/log/open-wal.ts';
+import { temporaryDirectoryIn } from './temporary-store.ts';
 
 /**
  * Calls `use` with a locked data directory in the present format: `path` itself, or a stand-in if

@@ -5,12 +5,12 @@
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { QuorateError } from '../base/errors.js';
-import type { Store } from '../base/store.js';
-import { mebibyte } from '../base/text/units.js';
-import { GuardedStore } from '../replica/checkpoints/guarded-store.js';
-import { openStore } from '../storage/store/lmdb-store.js';
-import { temporaryPath } from './temporary-path.js';
+import { QuorateError } from '../base/errors.ts';
+import type { Store } from '../base/store.ts';
+import { mebibyte } from '../base/text/units.ts';
+import { GuardedStore } from '../replica/checkpoints/guarded-store.ts';
+import { openStore } from '../storage/store/lmdb-store.ts';
+import { temporaryPath } from './temporary-path.ts';
 
 /** The state of a backup file of up to this many bytes stays in memory, so that reading the backup
  * needs no writable directory. */

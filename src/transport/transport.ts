@@ -4,10 +4,10 @@
  * tests and a simulator have their own. Addresses are `host:port` (IPv6 in brackets).
  */
 
-import { QuorateError } from '../base/errors.js';
-import type { Handshake } from './messages/handshake.js';
+import { QuorateError } from '../base/errors.ts';
+import type { Handshake } from './messages/handshake.ts';
 
-export type { Handshake } from './messages/handshake.js';
+export type { Handshake } from './messages/handshake.ts';
 
 /** A libp2p peer id, base58. */
 export type PeerId = string;

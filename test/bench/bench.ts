@@ -7,17 +7,17 @@
  * LEASES (100,000); RECORDS of `index` and `join` (10,000,000).
  */
 
-import { play, type Scene } from '../demo/scene.js';
-import { counted } from '../demo/teller.js';
-import { measureLeases } from './key-leases.js';
-import { describeMachine, machineLines } from './machine.js';
-import { medianOf } from './points.js';
-import { measureQueue, queueTable } from './queue.js';
-import { secret } from './quorate-client.js';
-import { Settings } from './settings.js';
-import { measureIndex } from './storage-index.js';
-import { measureJoin } from './storage-records.js';
-import { memoryOfWatch, timesToReport } from './watches.js';
+import { play, type Scene } from '../demo/scene.ts';
+import { counted } from '../demo/teller.ts';
+import { measureLeases } from './key-leases.ts';
+import { describeMachine, machineLines } from './machine.ts';
+import { medianOf } from './points.ts';
+import { measureQueue, queueTable } from './queue.ts';
+import { secret } from './quorate-client.ts';
+import { Settings } from './settings.ts';
+import { measureIndex } from './storage-index.ts';
+import { measureJoin } from './storage-records.ts';
+import { memoryOfWatch, timesToReport } from './watches.ts';
 
 const parts = { queue, watches, leases, index, join };
 

@@ -3,8 +3,8 @@
  * `Order` as JSON. It sends the `Outcome` to its parent.
  */
 
-import { play } from '../demo/scene.js';
-import { measureHere } from './compare-rounds.js';
+import { play } from '../demo/scene.ts';
+import { measureHere } from './compare-rounds.ts';
 
 await play(600_000, async (scene) => {
   const outcome = await measureHere(scene, JSON.parse(process.argv[2] ?? ''));

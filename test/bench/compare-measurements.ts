@@ -5,10 +5,10 @@
  * clients of a load are spread evenly over the servers, unless they choose.
  */
 
-import * as works from './compare-works.js';
-import { runEtcdBenchmark } from './etcd-benchmark.js';
-import type { LoadedCluster } from './loaded-cluster.js';
-import { type Figures, figuresOf, type Point, spread } from './points.js';
+import * as works from './compare-works.ts';
+import { runEtcdBenchmark } from './etcd-benchmark.ts';
+import type { LoadedCluster } from './loaded-cluster.ts';
+import { type Figures, figuresOf, type Point, spread } from './points.ts';
 
 /** A cluster. The measurements on it follow each other, in the order of this file. */
 export interface Stage {

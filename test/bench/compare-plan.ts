@@ -2,10 +2,10 @@
  * The settings of the comparison, and the clusters of each round that follow from them.
  */
 
-import { type MeasurementId, measurements, type Stage } from './compare-measurements.js';
-import { type Comparison, type Look, rows, usualRows } from './compare-rows.js';
-import type { System } from './load-client.js';
-import type { Settings } from './settings.js';
+import { type MeasurementId, measurements, type Stage } from './compare-measurements.ts';
+import { type Comparison, type Look, rows, usualRows } from './compare-rows.ts';
+import type { System } from './load-client.ts';
+import type { Settings } from './settings.ts';
 
 type RowName = keyof typeof rows;
 

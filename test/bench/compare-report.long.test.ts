@@ -4,15 +4,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type MeasurementId, measurements } from './compare-measurements.js';
-import { comparisonsOf, readRoundOptions, trialsOf } from './compare-plan.js';
-import { comparisonTable } from './compare-report.js';
-import type { Result } from './compare-rounds.js';
-import { rows } from './compare-rows.js';
-import { figuresInReport } from './etcd-benchmark.js';
-import { type System, systems } from './load-client.js';
-import type { Figure } from './points.js';
-import { Settings } from './settings.js';
+import { type MeasurementId, measurements } from './compare-measurements.ts';
+import { comparisonsOf, readRoundOptions, trialsOf } from './compare-plan.ts';
+import { comparisonTable } from './compare-report.ts';
+import type { Result } from './compare-rounds.ts';
+import { rows } from './compare-rows.ts';
+import { figuresInReport } from './etcd-benchmark.ts';
+import { type System, systems } from './load-client.ts';
+import type { Figure } from './points.ts';
+import { Settings } from './settings.ts';
 
 function trialsFor(ONLY: string): readonly string[] {
   const comparisons = comparisonsOf(readRoundOptions(new Settings({ ONLY })));

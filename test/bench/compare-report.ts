@@ -4,13 +4,13 @@
  * figures come from the same minutes.
  */
 
-import { counted } from '../demo/teller.js';
-import { type MeasurementId, measurements } from './compare-measurements.js';
-import type { Result } from './compare-rounds.js';
-import type { Comparison, Look } from './compare-rows.js';
-import type { Contender } from './peers/cluster.js';
-import { barChart } from './plots.js';
-import { type Figure, medianOf } from './points.js';
+import { counted } from '../demo/teller.ts';
+import { type MeasurementId, measurements } from './compare-measurements.ts';
+import type { Result } from './compare-rounds.ts';
+import type { Comparison, Look } from './compare-rows.ts';
+import type { Contender } from './peers/cluster.ts';
+import { barChart } from './plots.ts';
+import { type Figure, medianOf } from './points.ts';
 
 type Cells = readonly string[];
 

@@ -7,16 +7,16 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { Scene } from '../demo/scene.js';
-import { Network, whyNoLab } from '../lab/network.js';
-import type { Host } from '../support/process/servers.js';
-import { type MeasurementId, measurements } from './compare-measurements.js';
-import type { Trial } from './compare-plan.js';
-import { everyContender } from './contenders.js';
-import type { System } from './load-client.js';
-import { LoadedCluster } from './loaded-cluster.js';
-import type { Contender } from './peers/cluster.js';
-import type { Figures } from './points.js';
+import type { Scene } from '../demo/scene.ts';
+import { Network, whyNoLab } from '../lab/network.ts';
+import type { Host } from '../support/process/servers.ts';
+import { type MeasurementId, measurements } from './compare-measurements.ts';
+import type { Trial } from './compare-plan.ts';
+import { everyContender } from './contenders.ts';
+import type { System } from './load-client.ts';
+import { LoadedCluster } from './loaded-cluster.ts';
+import type { Contender } from './peers/cluster.ts';
+import type { Figures } from './points.ts';
 
 const distantProgram = fileURLToPath(new URL('./compare-distant.ts', import.meta.url));
 

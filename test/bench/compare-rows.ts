@@ -3,9 +3,9 @@
  * rows. A row is measured with just the systems and loads that its comparisons read.
  */
 
-import { type MeasurementId, measurements } from './compare-measurements.js';
-import type { System } from './load-client.js';
-import type { Figure } from './points.js';
+import { type MeasurementId, measurements } from './compare-measurements.ts';
+import type { System } from './load-client.ts';
+import type { Figure } from './points.ts';
 
 /** One figure of one round; NaN: it was not measured. */
 export type Look = (id: MeasurementId, system: System, figure: Figure) => number;

@@ -3,13 +3,13 @@
  */
 
 import { setTimeout } from 'node:timers/promises';
-import { nowMicros } from './load-messages.js';
-import { LoadProcess } from './load-process.js';
-import type { LoadedCluster } from './loaded-cluster.js';
-import { type Figures, figuresOf, medianOf, recordBytes, spread } from './points.js';
-import { anonymousMiB, cpuSeconds, Peak } from './process-cost.js';
-import { connectBuilt } from './quorate-client.js';
-import { fill, followAll, readAll } from './storage-records.js';
+import { nowMicros } from './load-messages.ts';
+import { LoadProcess } from './load-process.ts';
+import type { LoadedCluster } from './loaded-cluster.ts';
+import { type Figures, figuresOf, medianOf, recordBytes, spread } from './points.ts';
+import { anonymousMiB, cpuSeconds, Peak } from './process-cost.ts';
+import { connectBuilt } from './quorate-client.ts';
+import { fill, followAll, readAll } from './storage-records.ts';
 
 const million = 1_000_000;
 

@@ -10,13 +10,13 @@
  */
 
 import { writeFileSync } from 'node:fs';
-import { play, type Scene } from '../demo/scene.js';
-import { comparisonsOf, readRoundOptions, trialsOf, withBaseline } from './compare-plan.js';
-import { chartOf, comparisonTable, costTable } from './compare-report.js';
-import { measureApart, measureHere, type Result } from './compare-rounds.js';
-import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.js';
-import { baselineBuild } from './quorate-client.js';
-import { Settings } from './settings.js';
+import { play, type Scene } from '../demo/scene.ts';
+import { comparisonsOf, readRoundOptions, trialsOf, withBaseline } from './compare-plan.ts';
+import { chartOf, comparisonTable, costTable } from './compare-report.ts';
+import { measureApart, measureHere, type Result } from './compare-rounds.ts';
+import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.ts';
+import { baselineBuild } from './quorate-client.ts';
+import { Settings } from './settings.ts';
 
 const settings = new Settings(process.env);
 const options = readRoundOptions(settings);

@@ -2,14 +2,14 @@
  * The systems that are compared, and what each comparison says first.
  */
 
-import type { Reporter } from '../demo/teller.js';
-import { describeMachine, machineLines } from './machine.js';
-import type { Contender } from './peers/cluster.js';
-import { etcd } from './peers/etcd-cluster.js';
-import { zookeeper } from './peers/zookeeper-cluster.js';
-import { baselineBuild } from './quorate-client.js';
-import { baseline, quorate, quorateAs } from './quorate-cluster.js';
-import type { Settings } from './settings.js';
+import type { Reporter } from '../demo/teller.ts';
+import { describeMachine, machineLines } from './machine.ts';
+import type { Contender } from './peers/cluster.ts';
+import { etcd } from './peers/etcd-cluster.ts';
+import { zookeeper } from './peers/zookeeper-cluster.ts';
+import { baselineBuild } from './quorate-client.ts';
+import { baseline, quorate, quorateAs } from './quorate-cluster.ts';
+import type { Settings } from './settings.ts';
 
 /** Quorate, its two peers, Quorate with their clients, and the baseline if there is one. */
 export const everyContender: readonly Contender[] = [

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { addProfile, partOf, type Spent } from './cpu-profile.js';
+import { addProfile, partOf, type Spent } from './cpu-profile.ts';
 
 const rows: readonly (readonly [url: string, name: string, part: string])[] = [
   ['file:///a/dist/raft/core.js', 'step', 'raft'],

@@ -3,8 +3,8 @@
  * rate, whatever becomes of its earlier writes.
  */
 
-import type { LoadClient } from './load-client.js';
-import { nowMicros } from './load-messages.js';
+import type { LoadClient } from './load-client.ts';
+import { nowMicros } from './load-messages.ts';
 
 /** The clients of one load process. They write until it ends. */
 export class Crowd {

@@ -8,8 +8,8 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { LoadedCluster } from './loaded-cluster.js';
-import type { Figures } from './points.js';
+import type { LoadedCluster } from './loaded-cluster.ts';
+import type { Figures } from './points.ts';
 
 const program = join(homedir(), '.cache/quorate/etcd-benchmark/benchmark');
 

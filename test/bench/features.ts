@@ -9,18 +9,18 @@
  */
 
 import { writeFileSync } from 'node:fs';
-import { play, type Scene } from '../demo/scene.js';
-import { markdown, shown } from './compare-report.js';
-import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.js';
-import { commandFeatures } from './features/command-features.js';
-import { etcdFeatures } from './features/etcd-features.js';
-import { type Feature, Site, type Timing } from './features/site.js';
-import { zookeeperFeatures } from './features/zookeeper-features.js';
-import type { System } from './load-client.js';
-import type { Contender } from './peers/cluster.js';
-import { medianOf } from './points.js';
-import { baselineBuild, ownBuild } from './quorate-client.js';
-import { Settings } from './settings.js';
+import { play, type Scene } from '../demo/scene.ts';
+import { markdown, shown } from './compare-report.ts';
+import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.ts';
+import { commandFeatures } from './features/command-features.ts';
+import { etcdFeatures } from './features/etcd-features.ts';
+import { type Feature, Site, type Timing } from './features/site.ts';
+import { zookeeperFeatures } from './features/zookeeper-features.ts';
+import type { System } from './load-client.ts';
+import type { Contender } from './peers/cluster.ts';
+import { medianOf } from './points.ts';
+import { baselineBuild, ownBuild } from './quorate-client.ts';
+import { Settings } from './settings.ts';
 
 const all = [...etcdFeatures, ...zookeeperFeatures, ...commandFeatures];
 const settings = new Settings(process.env);

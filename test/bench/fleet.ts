@@ -13,20 +13,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { play, type Scene } from '../demo/scene.js';
+import { play, type Scene } from '../demo/scene.ts';
 import {
   areBalanced,
   FleetMember,
   handovers,
   type MemberCalls,
   now,
-} from '../support/fleet/fleet-member.js';
-import { CalledProcess } from '../support/process/called-process.js';
-import { eventually } from '../support/process/eventually.js';
-import { freePort } from '../support/process/free-port.js';
-import { describeMachine, machineLines } from './machine.js';
-import { SerfCluster } from './peers/serf-cluster.js';
-import { Settings } from './settings.js';
+} from '../support/fleet/fleet-member.ts';
+import { CalledProcess } from '../support/process/called-process.ts';
+import { eventually } from '../support/process/eventually.ts';
+import { freePort } from '../support/process/free-port.ts';
+import { describeMachine, machineLines } from './machine.ts';
+import { SerfCluster } from './peers/serf-cluster.ts';
+import { Settings } from './settings.ts';
 
 const settings = new Settings(process.env);
 const parts = settings.some('ONLY', ['deaths', 'broadcasts', 'shards', 'machine']);

@@ -6,7 +6,7 @@
  */
 
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { attacks } from './flood-attacks.js';
+import { attacks } from './flood-attacks.ts';
 
 const [name, port, count] = process.argv.slice(2);
 process.on('disconnect', () => process.exit());

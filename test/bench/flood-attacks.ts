@@ -9,8 +9,8 @@ import {
   headerBlock,
   preface,
   u32,
-} from '../support/api/http2-frames.js';
-import { helloFrame } from '../support/zookeeper/zk-client.js';
+} from '../support/api/http2-frames.ts';
+import { helloFrame } from '../support/zookeeper/zk-client.ts';
 
 /** What each connection of an attack sends. */
 export interface Attack {

@@ -21,9 +21,9 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { play } from '../demo/scene.js';
-import { attacks } from './flood-attacks.js';
-import { cpuSeconds, residentMiB } from './process-cost.js';
+import { play } from '../demo/scene.ts';
+import { attacks } from './flood-attacks.ts';
+import { cpuSeconds, residentMiB } from './process-cost.ts';
 
 const setting = (name: string, fallback: number): number => Number(process.env[name] || fallback);
 const [connections, senders] = [setting('CONNECTIONS', 10_000), setting('SENDERS', 100)];

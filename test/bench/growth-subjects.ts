@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { utf8Bytes } from '../../src/base/text/utf8.js';
-import type { Lock } from '../../src/client/calls/lock-calls.js';
-import type { Client } from '../../src/client/client.js';
-import type { ConsumeOptions } from '../../src/client/types/group-shapes.js';
-import { ZooKeeperClient } from '../../src/tools/migrate/zookeeper/zookeeper-client.js';
+import { utf8Bytes } from '../../src/base/text/utf8.ts';
+import type { Lock } from '../../src/client/calls/lock-calls.ts';
+import type { Client } from '../../src/client/client.ts';
+import type { ConsumeOptions } from '../../src/client/types/group-shapes.ts';
+import { ZooKeeperClient } from '../../src/tools/migrate/zookeeper/zookeeper-client.ts';
 
 /** One operation whose cost is measured. */
 export interface Operation {

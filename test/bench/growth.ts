@@ -9,12 +9,12 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { table } from '../../src/cli/text/table.js';
-import { play, type Scene } from '../demo/scene.js';
-import { counted } from '../demo/teller.js';
-import { type Operation, type Subject, subjects } from './growth-subjects.js';
-import { threadSeconds } from './process-cost.js';
-import { Settings } from './settings.js';
+import { table } from '../../src/cli/text/table.ts';
+import { play, type Scene } from '../demo/scene.ts';
+import { counted } from '../demo/teller.ts';
+import { type Operation, type Subject, subjects } from './growth-subjects.ts';
+import { threadSeconds } from './process-cost.ts';
+import { Settings } from './settings.ts';
 
 /** An operation is marked if it grows this many times faster than its job. Caches, trees and the
  * garbage collector explain less. */

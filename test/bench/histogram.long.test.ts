@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Histogram } from './histogram.js';
+import { Histogram } from './histogram.ts';
 
 const rows: readonly (readonly [name: string, values: readonly number[]])[] = [
   ['one value', [1234]],

@@ -4,9 +4,9 @@
  * is its client and renews as the library does: every third of a life, all leases at once.
  */
 
-import type { Client } from '../../src/client/client.js';
-import type { Servers } from '../support/process/servers.js';
-import { cpuSeconds } from './process-cost.js';
+import type { Client } from '../../src/client/client.ts';
+import type { Servers } from '../support/process/servers.ts';
+import { cpuSeconds } from './process-cost.ts';
 
 /** Leases that are renewed by one call: as many as a command holds. */
 const renewedTogether = 10_000;

@@ -7,12 +7,12 @@
 
 import { randomFillSync } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import { within } from '../support/process/servers.js';
-import { directoryKey } from './load-client.js';
-import { OpenLoop, type Operate } from './loops.js';
-import { called } from './peers/etcd-client.js';
-import { decodeFields, encodeFields, type Field, fieldsOf } from './peers/protobuf.js';
-import { UnaryCalls } from './peers/unary-calls.js';
+import { within } from '../support/process/servers.ts';
+import { directoryKey } from './load-client.ts';
+import { OpenLoop, type Operate } from './loops.ts';
+import { called } from './peers/etcd-client.ts';
+import { decodeFields, encodeFields, type Field, fieldsOf } from './peers/protobuf.ts';
+import { UnaryCalls } from './peers/unary-calls.ts';
 
 const objects = 1_000_000;
 const watches = 100;

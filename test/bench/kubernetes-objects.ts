@@ -6,10 +6,10 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
-import type { ApiServer, CallOptions, List } from '../compat/api-server.js';
-import { Histogram } from './histogram.js';
-import { lookFor } from './peers/cluster.js';
-import { stride } from './store-load.js';
+import type { ApiServer, CallOptions, List } from '../compat/api-server.ts';
+import { Histogram } from './histogram.ts';
+import { lookFor } from './peers/cluster.ts';
+import { stride } from './store-load.ts';
 
 const namespaces = 100;
 const writers = 32;

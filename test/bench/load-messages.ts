@@ -3,7 +3,7 @@
  * microseconds of the monotonic clock that all processes of a machine share.
  */
 
-import type { System } from './load-client.js';
+import type { System } from './load-client.ts';
 
 /** What every load is told: whom to ask, and with what. */
 interface LoadPlace {

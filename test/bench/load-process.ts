@@ -6,8 +6,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { within } from '../support/process/servers.js';
-import type { LoadCommand, LoadNews, LoadOrder, LoadResult } from './load-messages.js';
+import { within } from '../support/process/servers.ts';
+import type { LoadCommand, LoadNews, LoadOrder, LoadResult } from './load-messages.ts';
 
 type NewsOf<T extends LoadNews['type']> = Extract<LoadNews, { type: T }>;
 

@@ -5,36 +5,36 @@
  */
 
 import { randomFillSync } from 'node:crypto';
-import { Crowd } from './crowd.js';
-import { Histogram } from './histogram.js';
-import { KubernetesLoad } from './kubernetes-load.js';
+import { Crowd } from './crowd.ts';
+import { Histogram } from './histogram.ts';
+import { KubernetesLoad } from './kubernetes-load.ts';
 import {
   type Connect,
   type DirectoryCalls,
   keys,
   type LoadClient,
   type System,
-} from './load-client.js';
+} from './load-client.ts';
 import {
   type FillOrder,
   type LoadCommand,
   type LoadNews,
   type LoadOrder,
   nowMicros,
-} from './load-messages.js';
-import { ClosedLoop, OpenLoop, type Operate } from './loops.js';
-import { Pace } from './pace.js';
+} from './load-messages.ts';
+import { ClosedLoop, OpenLoop, type Operate } from './loops.ts';
+import { Pace } from './pace.ts';
 
 const connects: Record<System, () => Promise<Connect>> = {
-  quorate: async () => (await import('./quorate-client.js')).connectQuorate,
+  quorate: async () => (await import('./quorate-client.ts')).connectQuorate,
   'quorate-etcd': () => connects.etcd(),
   'quorate-zookeeper': () => connects.zookeeper(),
-  baseline: async () => (await import('./quorate-client.js')).connectBaseline,
+  baseline: async () => (await import('./quorate-client.ts')).connectBaseline,
   'baseline-etcd': () => connects.etcd(),
   'baseline-zookeeper': () => connects.zookeeper(),
-  etcd: async () => (await import('./peers/etcd-client.js')).connectEtcd,
-  zookeeper: async () => (await import('./peers/zookeeper-client.js')).connectZooKeeper,
-  skeleton: async () => (await import('./skeleton/client.js')).connectSkeleton,
+  etcd: async () => (await import('./peers/etcd-client.ts')).connectEtcd,
+  zookeeper: async () => (await import('./peers/zookeeper-client.ts')).connectZooKeeper,
+  skeleton: async () => (await import('./skeleton/client.ts')).connectSkeleton,
 };
 
 /** Of ten operations of a mixed load one writes. */

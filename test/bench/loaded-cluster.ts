@@ -3,12 +3,12 @@
  * their work fails or the run is interrupted.
  */
 
-import type { Scene } from '../demo/scene.js';
-import type { Host } from '../support/process/servers.js';
-import { LoadProcess } from './load-process.js';
-import { type Cluster, type Contender, lookFor } from './peers/cluster.js';
-import { measurePoint, type Point, recordBytes, type Sample, spread } from './points.js';
-import { residentMiB } from './process-cost.js';
+import type { Scene } from '../demo/scene.ts';
+import type { Host } from '../support/process/servers.ts';
+import { LoadProcess } from './load-process.ts';
+import { type Cluster, type Contender, lookFor } from './peers/cluster.ts';
+import { measurePoint, type Point, recordBytes, type Sample, spread } from './points.ts';
+import { residentMiB } from './process-cost.ts';
 
 /** The loads before the first measured one. */
 const warmUps = [spread('', 'mixed', 64), spread('', 'append', 64, { clients: 30 })];

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Histogram } from './histogram.js';
-import { ClosedLoop, type Loop, OpenLoop, type Operate } from './loops.js';
+import { Histogram } from './histogram.ts';
+import { ClosedLoop, type Loop, OpenLoop, type Operate } from './loops.ts';
 
 const pauseMillis = 100;
 

@@ -5,7 +5,7 @@
  * may: every one that a pause holds up counts with its wait (coordinated omission, to others).
  */
 
-import type { Histogram } from './histogram.js';
+import type { Histogram } from './histogram.ts';
 
 /** Timers are no finer: an operation that begins so long after it was due has not waited. */
 const timerMillis = 1;

@@ -15,17 +15,17 @@
 
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { play, type Scene } from '../demo/scene.js';
-import { chosenOf, installedOf, introduce } from './contenders.js';
-import { limitCpu } from './cpu-limit.js';
-import { Histogram } from './histogram.js';
-import { keys, type LoadClient } from './load-client.js';
-import { ClosedLoop } from './loops.js';
-import type { Cluster, Contender } from './peers/cluster.js';
-import { etcd } from './peers/etcd-cluster.js';
-import { type Curve, lineChart } from './plots.js';
-import { quorate, quorateAs } from './quorate-cluster.js';
-import { Settings } from './settings.js';
+import { play, type Scene } from '../demo/scene.ts';
+import { chosenOf, installedOf, introduce } from './contenders.ts';
+import { limitCpu } from './cpu-limit.ts';
+import { Histogram } from './histogram.ts';
+import { keys, type LoadClient } from './load-client.ts';
+import { ClosedLoop } from './loops.ts';
+import type { Cluster, Contender } from './peers/cluster.ts';
+import { etcd } from './peers/etcd-cluster.ts';
+import { type Curve, lineChart } from './plots.ts';
+import { quorate, quorateAs } from './quorate-cluster.ts';
+import { Settings } from './settings.ts';
 
 const settings = new Settings(process.env);
 const parts = settings.some('ONLY', ['rates', 'burst']);

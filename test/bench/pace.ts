@@ -5,8 +5,8 @@
  * it.
  */
 
-import type { Connect, LoadClient } from './load-client.js';
-import { type LoadNews, nowMicros, type PaceOrder } from './load-messages.js';
+import type { Connect, LoadClient } from './load-client.ts';
+import { type LoadNews, nowMicros, type PaceOrder } from './load-messages.ts';
 
 /** Between two tries to connect: few enough to be no load, many enough to be no delay. */
 const retryMillis = 5;

@@ -3,7 +3,7 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { medianOf } from './points.js';
+import { medianOf } from './points.ts';
 
 /** People with colour blindness can tell these apart (Okabe and Ito, 2008). */
 const colours = ['#0072b2', '#e69f00', '#009e73'];

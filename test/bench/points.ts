@@ -2,10 +2,10 @@
  * A point is one load at one pressure. This measures it once: its rate, latencies and CPU time.
  */
 
-import type { System } from './load-client.js';
-import type { LoadOrder, LoadResult } from './load-messages.js';
-import type { LoadProcess } from './load-process.js';
-import { cpuSeconds, threadSeconds } from './process-cost.js';
+import type { System } from './load-client.ts';
+import type { LoadOrder, LoadResult } from './load-messages.ts';
+import type { LoadProcess } from './load-process.ts';
+import { cpuSeconds, threadSeconds } from './process-cost.ts';
 
 /** Bytes of every record and value. */
 export const recordBytes = 256;

@@ -10,15 +10,15 @@
 
 import { mkdirSync, readdirSync } from 'node:fs';
 import * as path from 'node:path';
-import { play, type Scene } from '../demo/scene.js';
-import type { ServerProcess } from '../support/process/servers.js';
-import { markdown } from './compare-report.js';
-import { addProfile, type Spent } from './cpu-profile.js';
-import type { LoadOrder } from './load-messages.js';
-import { nowMicros } from './load-messages.js';
-import { LoadProcess } from './load-process.js';
-import { recordBytes } from './points.js';
-import { secret } from './quorate-client.js';
+import { play, type Scene } from '../demo/scene.ts';
+import type { ServerProcess } from '../support/process/servers.ts';
+import { markdown } from './compare-report.ts';
+import { addProfile, type Spent } from './cpu-profile.ts';
+import type { LoadOrder } from './load-messages.ts';
+import { nowMicros } from './load-messages.ts';
+import { LoadProcess } from './load-process.ts';
+import { recordBytes } from './points.ts';
+import { secret } from './quorate-client.ts';
 
 const environment = process.env;
 const operation = (environment['OPERATION'] || 'append') as LoadOrder['operation'];

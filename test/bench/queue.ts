@@ -5,12 +5,12 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { table } from '../../src/cli/text/table.js';
-import type { Client } from '../../src/client/client.js';
-import type { JobHandler } from '../../src/client/types/group-shapes.js';
-import { counted } from '../demo/teller.js';
-import { type Servers, within } from '../support/process/servers.js';
-import { cpuSeconds } from './process-cost.js';
+import { table } from '../../src/cli/text/table.ts';
+import type { Client } from '../../src/client/client.ts';
+import type { JobHandler } from '../../src/client/types/group-shapes.ts';
+import { counted } from '../demo/teller.ts';
+import { type Servers, within } from '../support/process/servers.ts';
+import { cpuSeconds } from './process-cost.ts';
 
 const workersMax = 8;
 const record = new Uint8Array(100);

@@ -4,9 +4,9 @@
 
 import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { Client } from '../../src/client/client.js';
-import type { ConnectOptions } from '../../src/client/options.js';
-import { type ClientOptions, type Connect, directoryKey, type LoadClient } from './load-client.js';
+import type { Client } from '../../src/client/client.ts';
+import type { ConnectOptions } from '../../src/client/options.ts';
+import { type ClientOptions, type Connect, directoryKey, type LoadClient } from './load-client.ts';
 
 interface Library {
   connect(options: ConnectOptions): Promise<Client>;

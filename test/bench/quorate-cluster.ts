@@ -6,22 +6,22 @@
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
 import {
   type Host,
   type ServerProcess,
   Servers,
   type StartOptions,
   statusAt,
-} from '../support/process/servers.js';
-import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
+} from '../support/process/servers.ts';
+import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.ts';
 import {
   baselineBuild,
   connectBaseline,
   connectQuorate,
   ownBuild,
   secret,
-} from './quorate-client.js';
+} from './quorate-client.ts';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Settings } from './settings.js';
+import { Settings } from './settings.ts';
 
 test('words are taken in the order in which they are known, and all when none is given', () => {
   const settings = new Settings({ ONLY: 'c,a', PART: '' });

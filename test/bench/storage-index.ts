@@ -6,10 +6,10 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { ApplyMeta } from '../../src/state/commands/commands.js';
-import { Machine } from '../../src/state/machine.js';
-import { base } from '../support/storage/wal-fixture.js';
-import { recordBytes } from './points.js';
+import type { ApplyMeta } from '../../src/state/commands/commands.ts';
+import { Machine } from '../../src/state/machine.ts';
+import { base } from '../support/storage/wal-fixture.ts';
+import { recordBytes } from './points.ts';
 
 /** A way to write. */
 interface Pattern {

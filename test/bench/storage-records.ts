@@ -3,11 +3,11 @@
  * go on. All of it is in the page cache, so this measures the program and not the disk.
  */
 
-import type { Client } from '../../src/client/client.js';
-import type { Scene } from '../demo/scene.js';
-import { LoadProcess } from './load-process.js';
-import { recordBytes } from './points.js';
-import { secret } from './quorate-client.js';
+import type { Client } from '../../src/client/client.ts';
+import type { Scene } from '../demo/scene.ts';
+import { LoadProcess } from './load-process.ts';
+import { recordBytes } from './points.ts';
+import { secret } from './quorate-client.ts';
 
 /** Records of one batch: 256 KB. */
 const batchRecords = 1000;

@@ -3,7 +3,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster, ClusterServer } from './peers/cluster.js';
+import type { Cluster, ClusterServer } from './peers/cluster.ts';
 import {
   type Benchmark,
   connectTo,
@@ -15,7 +15,7 @@ import {
   type Run,
   restart,
   writeAll,
-} from './store-load.js';
+} from './store-load.ts';
 
 const valueBytes = 256;
 

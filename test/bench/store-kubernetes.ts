@@ -8,13 +8,13 @@
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiServer } from '../compat/api-server.js';
-import { Histogram } from './histogram.js';
-import { Objects } from './kubernetes-objects.js';
-import { OpenLoop } from './loops.js';
-import { type Cluster, clusterDirectory, lookFor, PeerProgram } from './peers/cluster.js';
-import { cpuSeconds, Peak, residentMiB } from './process-cost.js';
-import { type Benchmark, type Figure, peakMemory, type Run } from './store-load.js';
+import { ApiServer } from '../compat/api-server.ts';
+import { Histogram } from './histogram.ts';
+import { Objects } from './kubernetes-objects.ts';
+import { OpenLoop } from './loops.ts';
+import { type Cluster, clusterDirectory, lookFor, PeerProgram } from './peers/cluster.ts';
+import { cpuSeconds, Peak, residentMiB } from './process-cost.ts';
+import { type Benchmark, type Figure, peakMemory, type Run } from './store-load.ts';
 
 /** Calls a second. */
 const rates = { update: 100, get: 100, list: 1 } as const;

@@ -7,10 +7,10 @@ import { randomInt } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { statusAt } from '../support/process/servers.js';
-import { directoryKey } from './load-client.js';
-import { Peak } from './process-cost.js';
-import { secret } from './quorate-client.js';
+import { statusAt } from '../support/process/servers.ts';
+import { directoryKey } from './load-client.ts';
+import { Peak } from './process-cost.ts';
+import { secret } from './quorate-client.ts';
 import {
   type Benchmark,
   connectTo,
@@ -21,7 +21,7 @@ import {
   type Run,
   restart,
   writeAll,
-} from './store-load.js';
+} from './store-load.ts';
 
 const valueBytes = 1000;
 const gibibyte = 2 ** 30;

@@ -3,12 +3,12 @@
  */
 
 import { randomBytes, randomInt } from 'node:crypto';
-import type { Scene } from '../demo/scene.js';
-import { Histogram } from './histogram.js';
-import type { DirectoryCalls, LoadClient } from './load-client.js';
-import { ClosedLoop, OpenLoop, type Operate } from './loops.js';
-import { type Contender, lookFor, type Work } from './peers/cluster.js';
-import { anonymousMiB, Peak } from './process-cost.js';
+import type { Scene } from '../demo/scene.ts';
+import { Histogram } from './histogram.ts';
+import type { DirectoryCalls, LoadClient } from './load-client.ts';
+import { ClosedLoop, OpenLoop, type Operate } from './loops.ts';
+import { type Contender, lookFor, type Work } from './peers/cluster.ts';
+import { anonymousMiB, Peak } from './process-cost.ts';
 
 /** A result, and its goal if it has one. */
 export interface Figure {

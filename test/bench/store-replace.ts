@@ -5,11 +5,11 @@
 
 import { randomBytes, randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Histogram } from './histogram.js';
-import { OpenLoop } from './loops.js';
-import { type Cluster, type ClusterServer, lookFor } from './peers/cluster.js';
-import { anonymousMiB, cpuSeconds, Peak } from './process-cost.js';
-import { type Benchmark, connectTo, type Figure, type Run, writeAll } from './store-load.js';
+import { Histogram } from './histogram.ts';
+import { OpenLoop } from './loops.ts';
+import { type Cluster, type ClusterServer, lookFor } from './peers/cluster.ts';
+import { anonymousMiB, cpuSeconds, Peak } from './process-cost.ts';
+import { type Benchmark, connectTo, type Figure, type Run, writeAll } from './store-load.ts';
 
 const valueBytes = 1000;
 

@@ -10,20 +10,20 @@
 
 import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { table } from '../../src/cli/text/table.js';
-import { play, type Scene } from '../demo/scene.js';
-import { chosenOf, installedOf, inTurn, introduce } from './contenders.js';
-import type { Contender } from './peers/cluster.js';
-import { etcd } from './peers/etcd-cluster.js';
-import { medianOf } from './points.js';
-import { baselineBuild } from './quorate-client.js';
-import { baseline, quorate } from './quorate-cluster.js';
-import { Settings } from './settings.js';
-import { compared } from './store-compared.js';
-import { kubernetes } from './store-kubernetes.js';
-import { large } from './store-large.js';
-import type { Benchmark, Figure } from './store-load.js';
-import { replace } from './store-replace.js';
+import { table } from '../../src/cli/text/table.ts';
+import { play, type Scene } from '../demo/scene.ts';
+import { chosenOf, installedOf, inTurn, introduce } from './contenders.ts';
+import type { Contender } from './peers/cluster.ts';
+import { etcd } from './peers/etcd-cluster.ts';
+import { medianOf } from './points.ts';
+import { baselineBuild } from './quorate-client.ts';
+import { baseline, quorate } from './quorate-cluster.ts';
+import { Settings } from './settings.ts';
+import { compared } from './store-compared.ts';
+import { kubernetes } from './store-kubernetes.ts';
+import { large } from './store-large.ts';
+import type { Benchmark, Figure } from './store-load.ts';
+import { replace } from './store-replace.ts';
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
   ...large,

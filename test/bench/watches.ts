@@ -6,15 +6,15 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { nodeClock } from '../../src/base/node-clock.js';
-import { connect } from '../../src/client/connect.js';
-import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.js';
-import { encode } from '../../src/proto/protobuf.js';
-import type { ClientStream } from '../../src/transport/transport.js';
-import type { ApiFront } from '../support/api/api-front.js';
-import { call } from '../support/api/batch-line.js';
-import { MemoryCluster } from '../support/client/memory-cluster.js';
-import type { Servers } from '../support/process/servers.js';
+import { nodeClock } from '../../src/base/node-clock.ts';
+import { connect } from '../../src/client/connect.ts';
+import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.ts';
+import { encode } from '../../src/proto/protobuf.ts';
+import type { ClientStream } from '../../src/transport/transport.ts';
+import type { ApiFront } from '../support/api/api-front.ts';
+import { call } from '../support/api/batch-line.ts';
+import { MemoryCluster } from '../support/client/memory-cluster.ts';
+import type { Servers } from '../support/process/servers.ts';
 
 const clientCount = 20;
 

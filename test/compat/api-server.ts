@@ -9,7 +9,7 @@ import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { freePort } from '../support/process/free-port.js';
+import { freePort } from '../support/process/free-port.ts';
 
 /** What a call has besides its path. */
 export interface CallOptions {

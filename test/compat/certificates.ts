@@ -5,10 +5,10 @@
 
 import { resolve } from 'node:path';
 import * as assert from 'uvu/assert';
-import { etcdProgram } from '../support/etcd/etcd-programs.js';
-import { configMaps, startApiServer } from './kubernetes.js';
-import type { Check } from './stage.js';
-import { outputOf, runProgram } from './suite.js';
+import { etcdProgram } from '../support/etcd/etcd-programs.ts';
+import { configMaps, startApiServer } from './kubernetes.ts';
+import type { Check } from './stage.ts';
+import { outputOf, runProgram } from './suite.ts';
 
 const python = '/usr/bin/python3';
 

@@ -2,7 +2,7 @@
  * The tests of etcd that `clientv3.ts` does not run, and why.
  */
 
-import type { LeftOut } from './suite.js';
+import type { LeftOut } from './suite.ts';
 
 /** Each name is `package/test`. */
 export const leftOut: LeftOut = {

@@ -10,13 +10,13 @@
 import * as fs from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { leftOut } from './clientv3-left-out.js';
-import { flakyTests } from './flaky.js';
-import { etcdSource, go, goEnvironment } from './go-programs.js';
-import { ServerPool } from './server-pool.js';
-import type { Check, Stage } from './stage.js';
-import { chosen, type Ending, outputOf, runProgram } from './suite.js';
-import { judge, type Result } from './verdict.js';
+import { leftOut } from './clientv3-left-out.ts';
+import { flakyTests } from './flaky.ts';
+import { etcdSource, go, goEnvironment } from './go-programs.ts';
+import { ServerPool } from './server-pool.ts';
+import type { Check, Stage } from './stage.ts';
+import { chosen, type Ending, outputOf, runProgram } from './suite.ts';
+import { judge, type Result } from './verdict.ts';
 
 const tests = join(etcdSource, 'tests/integration');
 

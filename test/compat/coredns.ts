@@ -5,8 +5,8 @@
 
 import { Resolver } from 'node:dns/promises';
 import { writeFileSync } from 'node:fs';
-import { freePort } from '../support/process/free-port.js';
-import type { Check } from './stage.js';
+import { freePort } from '../support/process/free-port.ts';
+import type { Check } from './stage.ts';
 
 /** Not 127.0.0.1: there `freePort` holds the UDP port. */
 const listenHost = '127.0.0.2';

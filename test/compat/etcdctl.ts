@@ -5,13 +5,13 @@
 
 import { spawn } from 'node:child_process';
 import * as assert from 'uvu/assert';
-import type { Cluster, Contender } from '../bench/peers/cluster.js';
-import { etcd } from '../bench/peers/etcd-cluster.js';
-import { quorate } from '../bench/quorate-cluster.js';
-import { etcdProgram } from '../support/etcd/etcd-programs.js';
-import { within } from '../support/process/servers.js';
-import type { Check, Stage } from './stage.js';
-import { outputOf, runProgram } from './suite.js';
+import type { Cluster, Contender } from '../bench/peers/cluster.ts';
+import { etcd } from '../bench/peers/etcd-cluster.ts';
+import { quorate } from '../bench/quorate-cluster.ts';
+import { etcdProgram } from '../support/etcd/etcd-programs.ts';
+import { within } from '../support/process/servers.ts';
+import type { Check, Stage } from './stage.ts';
+import { outputOf, runProgram } from './suite.ts';
 
 const program = etcdProgram('etcdctl');
 

@@ -7,7 +7,7 @@
  * a fault of the server. Their entries say so: look closer if such a test fails often.
  */
 
-import type { Flaky } from './verdict.js';
+import type { Flaky } from './verdict.ts';
 
 /** The failure of one assertion of JUnit, at one of these lines of the test's file. */
 function assertion(text: string, ...lines: readonly number[]): RegExp {

@@ -3,7 +3,7 @@
  */
 
 import { join } from 'node:path';
-import { sources } from './suite.js';
+import { sources } from './suite.ts';
 
 const root = join(sources, 'usr/lib/go-1.24');
 const libraries = join(sources, 'usr/share/gocode');

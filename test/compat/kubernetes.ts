@@ -5,8 +5,8 @@
 
 import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
-import { ApiServer, type List } from './api-server.js';
-import type { Check, Stage } from './stage.js';
+import { ApiServer, type List } from './api-server.ts';
+import type { Check, Stage } from './stage.ts';
 
 const objects = 3000;
 const writers = 8;

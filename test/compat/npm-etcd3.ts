@@ -3,8 +3,8 @@
  */
 
 import { join } from 'node:path';
-import type { Check } from './stage.js';
-import { outputOf, sources } from './suite.js';
+import type { Check } from './stage.ts';
+import { outputOf, sources } from './suite.ts';
 
 const packages = join(sources, 'node_modules');
 

@@ -7,9 +7,9 @@ import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import { freePort } from '../support/process/free-port.js';
-import type { Check, Stage } from './stage.js';
-import { ask } from './zookeeper/programs.js';
+import { freePort } from '../support/process/free-port.ts';
+import type { Check, Stage } from './stage.ts';
+import { ask } from './zookeeper/programs.ts';
 
 /** PostgreSQL does not run as root. This is the user `nobody`. */
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};

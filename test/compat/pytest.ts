@@ -4,9 +4,9 @@
 
 import * as fs from 'node:fs';
 import { resolve } from 'node:path';
-import type { Stage } from './stage.js';
-import { chosen, type LeftOut, outputOf, runProgram } from './suite.js';
-import type { Result } from './verdict.js';
+import type { Stage } from './stage.ts';
+import { chosen, type LeftOut, outputOf, runProgram } from './suite.ts';
+import type { Result } from './verdict.ts';
 
 /** Debian's libraries for Python. */
 export const pythonLibraries = '/usr/lib/python3/dist-packages';

@@ -5,12 +5,12 @@
 
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { etcdProgram } from '../support/etcd/etcd-programs.js';
-import { flakyTests } from './flaky.js';
-import { pythonLibraries as libraries, type PythonSuite, pytest } from './pytest.js';
-import type { Check, Stage } from './stage.js';
-import { sources } from './suite.js';
-import { type Flaky, judge } from './verdict.js';
+import { etcdProgram } from '../support/etcd/etcd-programs.ts';
+import { flakyTests } from './flaky.ts';
+import { pythonLibraries as libraries, type PythonSuite, pytest } from './pytest.ts';
+import type { Check, Stage } from './stage.ts';
+import { sources } from './suite.ts';
+import { type Flaky, judge } from './verdict.ts';
 
 /** Runs the tests of a file. @returns their counts */
 async function runFile(

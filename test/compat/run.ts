@@ -7,18 +7,18 @@
 
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { takeShard } from '../soak/shard.js';
-import { certificates } from './certificates.js';
-import { clientv3 } from './clientv3.js';
-import { coredns } from './coredns.js';
-import { etcdctl } from './etcdctl.js';
-import { kubernetes } from './kubernetes.js';
-import { npmEtcd3 } from './npm-etcd3.js';
-import { patroni } from './patroni.js';
-import { pythonEtcd3, pythonEtcd3gw } from './python.js';
-import { type Check, Stage } from './stage.js';
-import { traefik } from './traefik.js';
-import { zooKeeperChecks } from './zookeeper/checks.js';
+import { takeShard } from '../soak/shard.ts';
+import { certificates } from './certificates.ts';
+import { clientv3 } from './clientv3.ts';
+import { coredns } from './coredns.ts';
+import { etcdctl } from './etcdctl.ts';
+import { kubernetes } from './kubernetes.ts';
+import { npmEtcd3 } from './npm-etcd3.ts';
+import { patroni } from './patroni.ts';
+import { pythonEtcd3, pythonEtcd3gw } from './python.ts';
+import { type Check, Stage } from './stage.ts';
+import { traefik } from './traefik.ts';
+import { zooKeeperChecks } from './zookeeper/checks.ts';
 
 const checks: Readonly<Record<string, Check>> = {
   coredns,

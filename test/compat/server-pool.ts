@@ -11,7 +11,7 @@ import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import { etcdProgram } from '../support/etcd/etcd-programs.js';
+import { etcdProgram } from '../support/etcd/etcd-programs.ts';
 
 export class ServerPool implements AsyncDisposable {
   readonly #listener = createServer({ allowHalfOpen: true }, (test) => this.#serve(test));

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { Servers } from '../support/process/servers.js';
+import { Servers } from '../support/process/servers.ts';
 
 const waitMillisMax = 180_000;
 

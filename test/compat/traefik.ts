@@ -2,8 +2,8 @@
  * Traefik watches its routes in keys, and sees a new one after a failover.
  */
 
-import { freePort } from '../support/process/free-port.js';
-import type { Check } from './stage.js';
+import { freePort } from '../support/process/free-port.ts';
+import type { Check } from './stage.ts';
 
 export const traefik: Check = {
   needs: ['traefik'],

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { stepsOf } from '../soak/steps.js';
-import { judge, type Result } from './verdict.js';
+import { stepsOf } from '../soak/steps.ts';
+import { judge, type Result } from './verdict.ts';
 
 const flaky = [{ names: ['racy'], message: /got \d|got none/, evidence: 'It does not wait.' }];
 

@@ -13,17 +13,17 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { table } from '../../src/cli/text/table.js';
-import type { Client } from '../../src/client/client.js';
-import { connect } from '../../src/client/connect.js';
-import { keepSecret } from '../../src/transport/network/kept-secrets.js';
-import { parseSecret } from '../../src/transport/network/network-secret.js';
-import { askPaused, ways } from '../demo/paused-leader.js';
-import { play } from '../demo/scene.js';
-import type { Reporter } from '../demo/teller.js';
-import { eventually } from '../support/process/eventually.js';
-import { describeBaseImage } from './base-image.js';
-import { Load } from './load.js';
+import { table } from '../../src/cli/text/table.ts';
+import type { Client } from '../../src/client/client.ts';
+import { connect } from '../../src/client/connect.ts';
+import { keepSecret } from '../../src/transport/network/kept-secrets.ts';
+import { parseSecret } from '../../src/transport/network/network-secret.ts';
+import { askPaused, ways } from '../demo/paused-leader.ts';
+import { play } from '../demo/scene.ts';
+import type { Reporter } from '../demo/teller.ts';
+import { eventually } from '../support/process/eventually.ts';
+import { describeBaseImage } from './base-image.ts';
+import { Load } from './load.ts';
 
 /** Where the two files for Compose publish each server. */
 const servers = [1, 2, 3, 4, 5, 6].map((number) => ({

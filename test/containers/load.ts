@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Client } from '../../src/client/client.js';
-import { counted, type Reporter } from '../demo/teller.js';
-import { differenceOf, ownRecords, type Witness } from '../demo/witness.js';
-import { Writer } from '../demo/writer.js';
+import type { Client } from '../../src/client/client.ts';
+import { counted, type Reporter } from '../demo/teller.ts';
+import { differenceOf, ownRecords, type Witness } from '../demo/witness.ts';
+import { Writer } from '../demo/writer.ts';
 
 /** Some hundred records a second, which leaves two cores enough time to start containers. */
 const burst = { records: 16, pauseMillis: 25 };

@@ -10,15 +10,15 @@ import { execFile, execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Client } from '../../src/client/client.js';
-import { connect } from '../../src/client/connect.js';
-import { play } from '../demo/scene.js';
-import type { Reporter } from '../demo/teller.js';
-import type { Witness } from '../demo/witness.js';
-import { chartDirectory, helmPath, type Manifest } from '../support/deploy/chart.js';
-import { eventually } from '../support/process/eventually.js';
-import { describeBaseImage } from './base-image.js';
-import { Load } from './load.js';
+import type { Client } from '../../src/client/client.ts';
+import { connect } from '../../src/client/connect.ts';
+import { play } from '../demo/scene.ts';
+import type { Reporter } from '../demo/teller.ts';
+import type { Witness } from '../demo/witness.ts';
+import { chartDirectory, helmPath, type Manifest } from '../support/deploy/chart.ts';
+import { eventually } from '../support/process/eventually.ts';
+import { describeBaseImage } from './base-image.ts';
+import { Load } from './load.ts';
 
 /** For the volumes and the secret. run.sh removes it. */
 const directory = process.argv[2] as string;

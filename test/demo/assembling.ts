@@ -5,14 +5,14 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { probeMulticast } from '../../src/tools/doctor/multicast.js';
+import { probeMulticast } from '../../src/tools/doctor/multicast.ts';
 import {
   type ServerProcess,
   type Servers,
   type StartOptions,
   statusAt,
-} from '../support/process/servers.js';
-import type { Scene } from './scene.js';
+} from '../support/process/servers.ts';
+import type { Scene } from './scene.ts';
 
 const bootstrapMembers = ['server1', 'server2', 'server3'];
 

@@ -6,13 +6,13 @@
  * held.
  */
 
-import type { ServerProcess, Servers, StartOptions } from '../support/process/servers.js';
-import { bootstrapTogether, flagsOfAll } from './assembling.js';
-import { returnWiped, swapDead } from './healing.js';
-import { play, type Scene } from './scene.js';
-import { counted } from './teller.js';
-import { differenceOf, electionAfter, ownRecords } from './witness.js';
-import { Writer } from './writer.js';
+import type { ServerProcess, Servers, StartOptions } from '../support/process/servers.ts';
+import { bootstrapTogether, flagsOfAll } from './assembling.ts';
+import { returnWiped, swapDead } from './healing.ts';
+import { play, type Scene } from './scene.ts';
+import { counted } from './teller.ts';
+import { differenceOf, electionAfter, ownRecords } from './witness.ts';
+import { Writer } from './writer.ts';
 
 const recordsPerStep = 1000;
 /** Acknowledged before the servers are killed: the rest of the step is then still to come. */

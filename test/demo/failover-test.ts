@@ -5,12 +5,12 @@
  * if all held.
  */
 
-import { table } from '../../src/cli/text/table.js';
-import type { Servers } from '../support/process/servers.js';
-import { play, type Scene } from './scene.js';
-import { counted } from './teller.js';
-import { differenceOf, electionAfter, ownRecords } from './witness.js';
-import { Writer } from './writer.js';
+import { table } from '../../src/cli/text/table.ts';
+import type { Servers } from '../support/process/servers.ts';
+import { play, type Scene } from './scene.ts';
+import { counted } from './teller.ts';
+import { differenceOf, electionAfter, ownRecords } from './witness.ts';
+import { Writer } from './writer.ts';
 
 const recordsPerPart = 200;
 

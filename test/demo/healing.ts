@@ -5,12 +5,12 @@
 
 import * as fs from 'node:fs';
 import { availableParallelism, loadavg } from 'node:os';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import type { ServerProcess, Servers, StartOptions } from '../support/process/servers.js';
-import type { Scene } from './scene.js';
-import { counted } from './teller.js';
-import { differenceOf, ownRecords } from './witness.js';
-import type { Writer } from './writer.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ServerProcess, Servers, StartOptions } from '../support/process/servers.ts';
+import type { Scene } from './scene.ts';
+import { counted } from './teller.ts';
+import { differenceOf, ownRecords } from './witness.ts';
+import type { Writer } from './writer.ts';
 
 const deadAfterMillis = 2000;
 /** Beside `dead-after`: until gossip calls it dead (1.6 to 1.8 s), and two log entries. */

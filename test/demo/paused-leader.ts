@@ -5,10 +5,10 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { KeyValue } from '../../src/base/data.js';
-import type { Client } from '../../src/client/client.js';
-import type { GetOptions } from '../../src/client/types/key-shapes.js';
-import type { Reporter } from './teller.js';
+import type { KeyValue } from '../../src/base/data.ts';
+import type { Client } from '../../src/client/client.ts';
+import type { GetOptions } from '../../src/client/types/key-shapes.ts';
+import type { Reporter } from './teller.ts';
 
 const key = 'colour';
 

@@ -5,8 +5,8 @@
  */
 
 import * as fs from 'node:fs';
-import { type ServerProcess, Servers, within } from '../support/process/servers.js';
-import { Reporter } from './teller.js';
+import { type ServerProcess, Servers, within } from '../support/process/servers.ts';
+import { Reporter } from './teller.ts';
 
 /** Every signal that ends a run, with the exit code that shells expect. */
 const signals = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;

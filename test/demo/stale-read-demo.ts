@@ -6,11 +6,11 @@
  * value. Exit code 0 only if no read gave what its words exclude.
  */
 
-import { table } from '../../src/cli/text/table.js';
-import type { Client } from '../../src/client/client.js';
-import type { Servers } from '../support/process/servers.js';
-import { askPaused, ways } from './paused-leader.js';
-import { play, type Scene } from './scene.js';
+import { table } from '../../src/cli/text/table.ts';
+import type { Client } from '../../src/client/client.ts';
+import type { Servers } from '../support/process/servers.ts';
+import { askPaused, ways } from './paused-leader.ts';
+import { play, type Scene } from './scene.ts';
 
 const rounds = Number(process.env['ROUNDS'] ?? 3);
 if (!Number.isSafeInteger(rounds) || rounds < 1) {

@@ -3,9 +3,9 @@
  * records a server holds itself, by stale reads that no other server can answer in its place.
  */
 
-import type { Client } from '../../src/client/client.js';
-import { connect } from '../../src/client/connect.js';
-import type { LogLine, ServerProcess, Servers } from '../support/process/servers.js';
+import type { Client } from '../../src/client/client.ts';
+import { connect } from '../../src/client/connect.ts';
+import type { LogLine, ServerProcess, Servers } from '../support/process/servers.ts';
 
 /** An election that was won. */
 export interface Election {

@@ -6,12 +6,12 @@ import { connect } from 'node:http2';
 import type { Duplex } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
-import { batchResponseOf } from '../../src/proto/client/api.js';
-import { BatchRequest, Session } from '../../src/proto/generated/quorate/v1/quorate.js';
-import { batchHeaders } from '../../src/proto/grpc/batch-headers.js';
-import { MessageSplitter, prefixOf } from '../../src/proto/grpc/message-splitter.js';
-import { decode, encode, type Writable } from '../../src/proto/protobuf.js';
-import { joined } from './chance.js';
+import { batchResponseOf } from '../../src/proto/client/api.ts';
+import { BatchRequest, Session } from '../../src/proto/generated/quorate/v1/quorate.ts';
+import { batchHeaders } from '../../src/proto/grpc/batch-headers.ts';
+import { MessageSplitter, prefixOf } from '../../src/proto/grpc/message-splitter.ts';
+import { decode, encode, type Writable } from '../../src/proto/protobuf.ts';
+import { joined } from './chance.ts';
 
 /** How long calls may wait before the client cancels them, milliseconds. */
 const waitMillis = 100;

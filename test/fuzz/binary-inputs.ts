@@ -5,18 +5,18 @@
 
 import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
-import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.js';
-import { encode } from '../../src/proto/protobuf.js';
+import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.ts';
+import { encode } from '../../src/proto/protobuf.ts';
 import {
   clientProtocol,
   clientTls,
   offerOf,
-} from '../../src/transport/network/client-encryption.js';
-import { RandomRequests } from '../support/zookeeper/random-requests.js';
-import { helloFrame } from '../support/zookeeper/zk-client.js';
-import { type Request, sized, encodeRequest as zkFrame } from '../support/zookeeper/zk-codec.js';
-import { type Chance, joined } from './chance.js';
-import { batched, http2Start, requestBytes } from './http-inputs.js';
+} from '../../src/transport/network/client-encryption.ts';
+import { RandomRequests } from '../support/zookeeper/random-requests.ts';
+import { helloFrame } from '../support/zookeeper/zk-client.ts';
+import { type Request, sized, encodeRequest as zkFrame } from '../support/zookeeper/zk-codec.ts';
+import { type Chance, joined } from './chance.ts';
+import { batched, http2Start, requestBytes } from './http-inputs.ts';
 
 /** How a client of the library connects to a cluster without a secret. */
 export const keyedTls = {

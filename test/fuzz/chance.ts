@@ -3,8 +3,8 @@
  * content before the next one adds lengths. So the damage gets past the outer parsers.
  */
 
-import { Rng } from '../../src/base/rng.js';
-import { changed } from '../support/codecs/fuzz.js';
+import { Rng } from '../../src/base/rng.ts';
+import { changed } from '../support/codecs/fuzz.ts';
 
 /** Texts that parsers treat specially. */
 const words = [

@@ -6,8 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../soak.js';
-import { Fuzzing, fuzzers, type Tally } from './fuzzers.js';
+import { sample } from '../soak.ts';
+import { Fuzzing, fuzzers, type Tally } from './fuzzers.ts';
 
 const fuzzing = new Fuzzing();
 test.after(() => fuzzing.stop());

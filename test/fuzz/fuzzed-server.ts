@@ -10,15 +10,15 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
-import { batchProtocol } from '../../src/proto/client/client-path.js';
-import { Authority } from '../../src/server/auth/authority.js';
-import { writeNewSecret } from '../../src/transport/network/secret-file.js';
-import { residentMiB } from '../bench/process-cost.js';
-import { freePort } from '../support/process/free-port.js';
-import { type ServerProcess, Servers, within } from '../support/process/servers.js';
-import { exchangeBatch } from './batch-exchange.js';
-import { keyedTls } from './binary-inputs.js';
-import type { Chance } from './chance.js';
+import { batchProtocol } from '../../src/proto/client/client-path.ts';
+import { Authority } from '../../src/server/auth/authority.ts';
+import { writeNewSecret } from '../../src/transport/network/secret-file.ts';
+import { residentMiB } from '../bench/process-cost.ts';
+import { freePort } from '../support/process/free-port.ts';
+import { type ServerProcess, Servers, within } from '../support/process/servers.ts';
+import { exchangeBatch } from './batch-exchange.ts';
+import { keyedTls } from './binary-inputs.ts';
+import type { Chance } from './chance.ts';
 
 /** `open`: anyone may do everything. `users`: authentication is on. `secret`: it has both. */
 export type Protection = 'open' | 'users' | 'secret';

@@ -6,15 +6,15 @@
  */
 
 import { createContext, Script } from 'node:vm';
-import { silentLog } from '../../src/base/log.js';
-import { nodeClock } from '../../src/base/node-clock.js';
-import { decode, ProtobufError } from '../../src/proto/protobuf.js';
-import { nodeLogins } from '../../src/server/auth/node-logins.js';
-import * as binary from './binary-inputs.js';
-import { Chance } from './chance.js';
-import { FuzzedServer, type Input, type Protection, type Way } from './fuzzed-server.js';
-import * as http from './http-inputs.js';
-import { mdnsDatagram } from './mdns-fuzzer.js';
+import { silentLog } from '../../src/base/log.ts';
+import { nodeClock } from '../../src/base/node-clock.ts';
+import { decode, ProtobufError } from '../../src/proto/protobuf.ts';
+import { nodeLogins } from '../../src/server/auth/node-logins.ts';
+import * as binary from './binary-inputs.ts';
+import { Chance } from './chance.ts';
+import { FuzzedServer, type Input, type Protection, type Way } from './fuzzed-server.ts';
+import * as http from './http-inputs.ts';
+import { mdnsDatagram } from './mdns-fuzzer.ts';
 
 interface Remote {
   readonly input: Input;

@@ -5,14 +5,14 @@
 
 import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
-import type { Backend } from '../../src/api/common/api.js';
-import type { Method } from '../../src/api/grpc/methods.js';
-import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.js';
-import { calls } from '../../src/console/backend/console-front.js';
-import { descriptors } from '../../src/proto/descriptors.js';
-import type { MessageType } from '../../src/proto/protobuf.js';
-import type { ServerConfig } from '../../src/server/settings/config.js';
-import { apisOf } from '../../src/server/settings/http-settings.js';
+import type { Backend } from '../../src/api/common/api.ts';
+import type { Method } from '../../src/api/grpc/methods.ts';
+import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.ts';
+import { calls } from '../../src/console/backend/console-front.ts';
+import { descriptors } from '../../src/proto/descriptors.ts';
+import type { MessageType } from '../../src/proto/protobuf.ts';
+import type { ServerConfig } from '../../src/server/settings/config.ts';
+import { apisOf } from '../../src/server/settings/http-settings.ts';
 import {
   frame,
   frameFlag,
@@ -21,9 +21,9 @@ import {
   payloadBytesMax,
   preface,
   u32,
-} from '../support/api/http2-frames.js';
-import { FakeClock } from '../support/fake-clock.js';
-import { type Chance, joined } from './chance.js';
+} from '../support/api/http2-frames.ts';
+import { FakeClock } from '../support/fake-clock.ts';
+import { type Chance, joined } from './chance.ts';
 
 /** Stands for any object. Only the descriptions of the methods are used. */
 const anything: unknown = new Proxy(() => undefined, {

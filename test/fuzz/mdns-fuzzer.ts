@@ -6,10 +6,10 @@
 import { createRequire } from 'node:module';
 import type { PeerInfo } from '@libp2p/interface';
 import { mdns } from '@libp2p/mdns';
-import { parseAddress } from '../../src/base/encoding/addresses.js';
-import { Sightings, serviceTag } from '../../src/transport/libp2p/mdns.js';
-import { quietLogger } from '../../src/transport/libp2p/patches/quiet-logger.js';
-import { type Chance, joined } from './chance.js';
+import { parseAddress } from '../../src/base/encoding/addresses.ts';
+import { Sightings, serviceTag } from '../../src/transport/libp2p/mdns.ts';
+import { quietLogger } from '../../src/transport/libp2p/patches/quiet-logger.ts';
+import { type Chance, joined } from './chance.ts';
 
 /** The parser that the package uses. */
 const dns: { encode(packet: object): Buffer; decode(bytes: Buffer): { type: string } } =

@@ -6,7 +6,7 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { Fuzzing, fuzzers } from './fuzzers.js';
+import { Fuzzing, fuzzers } from './fuzzers.ts';
 
 const seconds = Number(process.env['SECONDS'] || 60);
 const seed = Number(process.env['SEED'] || randomInt(2 ** 40));

@@ -7,14 +7,14 @@
 // time limit: 600 s
 
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import { ipv6, testWith, tool } from '../requirements.js';
-import { eventually } from '../support/process/eventually.js';
-import type { LogLine } from '../support/process/servers.js';
-import { type Hosts, onHosts } from './hosts.js';
-import { labRequirements } from './lab-requirements.js';
-import { inside } from './namespaces.js';
-import { runTool } from './system-tool.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import { ipv6, testWith, tool } from '../requirements.ts';
+import { eventually } from '../support/process/eventually.ts';
+import type { LogLine } from '../support/process/servers.ts';
+import { type Hosts, onHosts } from './hosts.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { inside } from './namespaces.ts';
+import { runTool } from './system-tool.ts';
 
 const requirements = [...labRequirements, tool('unshare', 'lab'), tool('mount', 'lab')];
 const test = testWith(...requirements);

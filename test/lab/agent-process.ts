@@ -4,8 +4,8 @@
  */
 
 import { fileURLToPath } from 'node:url';
-import { CalledProcess } from '../support/process/called-process.js';
-import type { AgentCalls } from './agent-calls.js';
+import { CalledProcess } from '../support/process/called-process.ts';
+import type { AgentCalls } from './agent-calls.ts';
 
 const program = fileURLToPath(new URL('./agent.ts', import.meta.url));
 /** The loader's full path, because the agent runs in another working directory. */

@@ -5,12 +5,12 @@
 
 import * as dgram from 'node:dgram';
 import * as net from 'node:net';
-import type { Client } from '../../src/client/client.js';
-import type { ConnectOptions } from '../../src/client/options.js';
-import type { Answer } from '../support/process/called-process.js';
-import type { AgentAsk, AgentCalls } from './agent-calls.js';
-import { Flood } from './flood.js';
-import { type Connect, Load, readAll, readOld, textOf } from './load.js';
+import type { Client } from '../../src/client/client.ts';
+import type { ConnectOptions } from '../../src/client/options.ts';
+import type { Answer } from '../support/process/called-process.ts';
+import type { AgentAsk, AgentCalls } from './agent-calls.ts';
+import { Flood } from './flood.ts';
+import { type Connect, Load, readAll, readOld, textOf } from './load.ts';
 
 const built = new URL('../../dist/index.js', import.meta.url).href;
 

@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Client } from '../../src/client/client.js';
-import { nowMicros } from './agent-calls.js';
-import type { ApplicationOrder, Write } from './application.js';
-import type { Connect } from './load.js';
+import type { Client } from '../../src/client/client.ts';
+import { nowMicros } from './agent-calls.ts';
+import type { ApplicationOrder, Write } from './application.ts';
+import type { Connect } from './load.ts';
 
 const built = new URL('../../dist/index.js', import.meta.url).href;
 const { connect } = (await import(built)) as { readonly connect: Connect };

@@ -6,9 +6,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
-import { within } from '../support/process/servers.js';
-import { nowMicros } from './agent-calls.js';
-import type { Lab } from './lab.js';
+import { within } from '../support/process/servers.ts';
+import { nowMicros } from './agent-calls.ts';
+import type { Lab } from './lab.ts';
 
 const main = fileURLToPath(new URL('./application-main.ts', import.meta.url));
 

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { busySince, busyText } from './busy.js';
-import { callsIn } from './calls.js';
+import { busySince, busyText } from './busy.ts';
+import { callsIn } from './calls.ts';
 
 const nothing = { suspected: 0, refuted: 0, dead: 0, deadToLeader: 0, elected: 0, steppedDown: 0 };
 

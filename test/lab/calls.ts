@@ -3,7 +3,7 @@
  * each of them is a false one.
  */
 
-import type { LogLine } from '../support/process/servers.js';
+import type { LogLine } from '../support/process/servers.ts';
 
 /** The part of a server's log to examine. Suspicions are only in logs of level `debug`. */
 export interface ServerLog {

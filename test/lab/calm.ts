@@ -5,11 +5,11 @@
  */
 
 import * as os from 'node:os';
-import type { FloodResult } from './agent-calls.js';
-import { type Busy, busySince, busyText } from './busy.js';
-import { type Calls, callsIn } from './calls.js';
-import { type Availability, availabilityOf, windowMicros } from './history.js';
-import type { Lab } from './lab.js';
+import type { FloodResult } from './agent-calls.ts';
+import { type Busy, busySince, busyText } from './busy.ts';
+import { type Calls, callsIn } from './calls.ts';
+import { type Availability, availabilityOf, windowMicros } from './history.ts';
+import type { Lab } from './lab.ts';
 
 /** Options of a calm. */
 export interface CalmOptions {

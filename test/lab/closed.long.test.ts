@@ -7,10 +7,10 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import { letClientsIn, stepOf } from './letting-in.js';
+import { testWith } from '../requirements.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { letClientsIn, stepOf } from './letting-in.ts';
 
 const test = testWith(...labRequirements);
 

@@ -9,10 +9,10 @@
 
 import { existsSync } from 'node:fs';
 import * as assert from 'uvu/assert';
-import { testWith, tool } from '../requirements.js';
-import { Application } from './application.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
+import { testWith, tool } from '../requirements.ts';
+import { Application } from './application.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
 
 const test = testWith(...labRequirements, tool('python3', 'lab'), {
   name: '/dev/net/tun',

@@ -9,13 +9,13 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import { testWith, tool } from '../requirements.js';
-import { eventually } from '../support/process/eventually.js';
-import { within } from '../support/process/servers.js';
-import { type Hosts, onHosts } from './hosts.js';
-import { labRequirements } from './lab-requirements.js';
-import { program } from './lab-server.js';
-import { runTool } from './system-tool.js';
+import { testWith, tool } from '../requirements.ts';
+import { eventually } from '../support/process/eventually.ts';
+import { within } from '../support/process/servers.ts';
+import { type Hosts, onHosts } from './hosts.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { program } from './lab-server.ts';
+import { runTool } from './system-tool.ts';
 
 const test = testWith(...labRequirements, ...['unshare', 'mount', 'ss'].map((n) => tool(n, 'lab')));
 

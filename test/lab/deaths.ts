@@ -4,8 +4,8 @@
  * twice in a row. Times of deaths come from the servers' logs.
  */
 
-import { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
+import { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
 
 const voters = 5;
 

@@ -7,10 +7,10 @@
 // time limit: 400 s
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { deployServers, deploysText, runDeploys, serverKinds } from './deploys.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
+import { testWith } from '../requirements.ts';
+import { deployServers, deploysText, runDeploys, serverKinds } from './deploys.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
 
 const test = testWith(...labRequirements);
 

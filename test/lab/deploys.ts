@@ -7,12 +7,12 @@
 import * as fs from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
-import type { StreamOperation } from '../sim/checkers/stream-history.js';
-import { nowMicros } from './agent-calls.js';
-import { validate } from './history.js';
-import type { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
-import { assertOneLeaderPerTerm } from './trial.js';
+import type { StreamOperation } from '../sim/checkers/stream-history.ts';
+import { nowMicros } from './agent-calls.ts';
+import { validate } from './history.ts';
+import type { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
+import { assertOneLeaderPerTerm } from './trial.ts';
 
 /** Three servers, six that replace them twice, and seven more. */
 export const deployServers = 16;

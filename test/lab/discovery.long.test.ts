@@ -4,11 +4,11 @@
 // time limit: 300 s
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { soakWith } from '../soak.js';
-import { inLab } from './lab.js';
-import { assertRecords } from './lab-records.js';
-import { labRequirements } from './lab-requirements.js';
+import { testWith } from '../requirements.ts';
+import { soakWith } from '../soak.ts';
+import { inLab } from './lab.ts';
+import { assertRecords } from './lab-records.ts';
+import { labRequirements } from './lab-requirements.ts';
 
 const test = testWith(...labRequirements);
 

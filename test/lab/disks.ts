@@ -7,7 +7,7 @@
 
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
-import { runTool } from './system-tool.js';
+import { runTool } from './system-tool.ts';
 
 /** Size of a disk. The file is sparse, so it takes only the space that is written. */
 const diskBytes = 4 * 1024 ** 3;

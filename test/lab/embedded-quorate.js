@@ -7,7 +7,7 @@
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { Load } from './load.js';
+import { Load } from './load.ts';
 
 const { connect, createServer } = await import(
   new URL('../../dist/index.js', import.meta.url).href

@@ -9,14 +9,14 @@
 
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { Running } from '../support/process/running.js';
-import { Application } from './application.js';
-import { inLab, type Lab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import type { LabServer } from './lab-server.js';
-import { hardwareAddress } from './packet-filter.js';
-import { runTool } from './system-tool.js';
+import { testWith } from '../requirements.ts';
+import { Running } from '../support/process/running.ts';
+import { Application } from './application.ts';
+import { inLab, type Lab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import type { LabServer } from './lab-server.ts';
+import { hardwareAddress } from './packet-filter.ts';
+import { runTool } from './system-tool.ts';
 
 const test = testWith(...labRequirements);
 

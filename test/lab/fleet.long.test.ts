@@ -10,12 +10,12 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
-import type { MemberEvent } from '../../src/index.js';
-import { testWith } from '../requirements.js';
-import { areBalanced, FleetMember, handovers, now } from '../support/fleet/fleet-member.js';
-import { eventually } from '../support/process/eventually.js';
-import { inLab, type Lab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
+import type { MemberEvent } from '../../src/index.ts';
+import { testWith } from '../requirements.ts';
+import { areBalanced, FleetMember, handovers, now } from '../support/fleet/fleet-member.ts';
+import { eventually } from '../support/process/eventually.ts';
+import { inLab, type Lab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
 
 const test = testWith(...labRequirements);
 const shards = { name: 'rooms', count: 64 };

@@ -4,11 +4,11 @@
  * records in which windows of 100 ms an append was acknowledged.
  */
 
-import type { Client } from '../../src/client/client.js';
-import { Histogram } from '../bench/histogram.js';
-import { type FloodOrder, type FloodResult, nowMicros } from './agent-calls.js';
-import { windowMicros } from './history.js';
-import type { Connect } from './load.js';
+import type { Client } from '../../src/client/client.ts';
+import { Histogram } from '../bench/histogram.ts';
+import { type FloodOrder, type FloodResult, nowMicros } from './agent-calls.ts';
+import { windowMicros } from './history.ts';
+import type { Connect } from './load.ts';
 
 /** Longer than an election, so that failed appends were really rejected or lost, milliseconds. */
 const timeoutMillis = 30_000;

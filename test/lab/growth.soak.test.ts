@@ -5,9 +5,9 @@
 // Left to the soak, because process/failover/growth-and-kills grows a cluster too.
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
+import { testWith } from '../requirements.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
 
 const test = testWith(...labRequirements);
 

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { StreamOperation } from '../sim/checkers/stream-history.js';
-import { availability, validate } from './history.js';
+import type { StreamOperation } from '../sim/checkers/stream-history.ts';
+import { availability, validate } from './history.ts';
 
 function append(record: string, firstSeq: number | null, begun: number): StreamOperation {
   const [client] = record.split('-');

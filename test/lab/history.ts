@@ -3,7 +3,7 @@
  * its client's calls, no acknowledged one missing. Also calculates the cluster's availability.
  */
 
-import { type StreamOperation, validateStreams } from '../sim/checkers/stream-history.js';
+import { type StreamOperation, validateStreams } from '../sim/checkers/stream-history.ts';
 
 /** The result of a check. */
 export interface Judgement {

@@ -9,13 +9,13 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { namespaces, testWith, tool } from '../requirements.js';
-import { ServerProcess } from '../support/process/servers.js';
-import { inLab, type Lab } from './lab.js';
-import { assertRecords } from './lab-records.js';
-import { labRequirements } from './lab-requirements.js';
-import { LabServer } from './lab-server.js';
-import { runTool } from './system-tool.js';
+import { namespaces, testWith, tool } from '../requirements.ts';
+import { ServerProcess } from '../support/process/servers.ts';
+import { inLab, type Lab } from './lab.ts';
+import { assertRecords } from './lab-records.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { LabServer } from './lab-server.ts';
+import { runTool } from './system-tool.ts';
 
 const test = testWith(...labRequirements);
 

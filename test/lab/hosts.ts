@@ -6,11 +6,11 @@
 
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { Running } from '../support/process/running.js';
-import { ServerProcess, within } from '../support/process/servers.js';
-import { inLab, type Lab } from './lab.js';
-import { plainEnvironment, program } from './lab-server.js';
-import { runTool } from './system-tool.js';
+import { Running } from '../support/process/running.ts';
+import { ServerProcess, within } from '../support/process/servers.ts';
+import { inLab, type Lab } from './lab.ts';
+import { plainEnvironment, program } from './lab-server.ts';
+import { runTool } from './system-tool.ts';
 
 const keyWriter = fileURLToPath(new URL('./key-writer.mjs', import.meta.url));
 

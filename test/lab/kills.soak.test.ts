@@ -5,11 +5,11 @@
 // Left to the soak, because lab/faults and process/failover/growth-and-kills kill servers too.
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { runKills } from './kills.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import { steadyLoad } from './trial.js';
+import { testWith } from '../requirements.ts';
+import { runKills } from './kills.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { steadyLoad } from './trial.ts';
 
 const test = testWith(...labRequirements);
 

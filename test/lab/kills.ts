@@ -3,8 +3,8 @@
  * often before the previous one is back or all have caught up. Two may be down at the same time.
  */
 
-import type { Lab } from './lab.js';
-import { Trial, type TrialOptions, type TrialReport } from './trial.js';
+import type { Lab } from './lab.ts';
+import { Trial, type TrialOptions, type TrialReport } from './trial.ts';
 
 const periodMillis = 2000;
 

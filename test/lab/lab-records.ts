@@ -3,8 +3,8 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import type { Lab } from './lab.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { Lab } from './lab.ts';
 
 /** Asserts that clients read exactly these records, and that each running server has them too after
  * it has caught up. */

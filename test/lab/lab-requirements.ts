@@ -3,8 +3,8 @@
  */
 
 import { existsSync } from 'node:fs';
-import { linux, type Requirement, root, tool } from '../requirements.js';
-import { whyNoLab } from './network.js';
+import { linux, type Requirement, root, tool } from '../requirements.ts';
+import { whyNoLab } from './network.ts';
 
 const obstacle = await whyNoLab();
 

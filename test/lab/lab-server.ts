@@ -11,8 +11,8 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { type LogLine, within } from '../support/process/servers.js';
-import type { Network } from './network.js';
+import { type LogLine, within } from '../support/process/servers.ts';
+import type { Network } from './network.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 /** The program behind the command `quorate`. */

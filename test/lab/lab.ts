@@ -5,14 +5,14 @@
 
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import { within } from '../support/process/servers.js';
-import { AgentProcess } from './agent-process.js';
-import { removeDisks, thawDisks } from './disks.js';
-import { accountAt, LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';
-import { removeMemoryLimits } from './memory-limits.js';
-import { labDirectory } from './namespaces.js';
-import { Network } from './network.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import { within } from '../support/process/servers.ts';
+import { AgentProcess } from './agent-process.ts';
+import { removeDisks, thawDisks } from './disks.ts';
+import { accountAt, LabServer, type LabStart, plainEnvironment, program } from './lab-server.ts';
+import { removeMemoryLimits } from './memory-limits.ts';
+import { labDirectory } from './namespaces.ts';
+import { Network } from './network.ts';
 
 /** The result of a command. */
 export interface CommandEnd {

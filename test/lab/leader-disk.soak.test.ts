@@ -11,12 +11,12 @@
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
-import { testWith, tool } from '../requirements.js';
-import { Disk } from './disks.js';
-import { inLab, type Lab } from './lab.js';
-import { assertRecords } from './lab-records.js';
-import { diskRequirements } from './lab-requirements.js';
-import { runTool } from './system-tool.js';
+import { testWith, tool } from '../requirements.ts';
+import { Disk } from './disks.ts';
+import { inLab, type Lab } from './lab.ts';
+import { assertRecords } from './lab-records.ts';
+import { diskRequirements } from './lab-requirements.ts';
+import { runTool } from './system-tool.ts';
 
 const test = testWith(...diskRequirements, tool('fsfreeze', 'lab'), tool('findmnt', 'lab'));
 

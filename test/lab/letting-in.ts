@@ -4,8 +4,8 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import type { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
+import type { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
 
 /** Waits until a server that was just started names its step. @returns the text of the step */
 export async function stepOf(server: LabServer): Promise<string> {

@@ -6,10 +6,10 @@
  * appended.
  */
 
-import type { Client } from '../../src/client/client.js';
-import type { ConnectOptions } from '../../src/client/options.js';
-import type { StreamCall, StreamOperation, StreamReply } from '../sim/checkers/stream-history.js';
-import { type LoadOrder, nowMicros } from './agent-calls.js';
+import type { Client } from '../../src/client/client.ts';
+import type { ConnectOptions } from '../../src/client/options.ts';
+import type { StreamCall, StreamOperation, StreamReply } from '../sim/checkers/stream-history.ts';
+import { type LoadOrder, nowMicros } from './agent-calls.ts';
 
 /** Creates a client. */
 export type Connect = (options: ConnectOptions) => Promise<Client>;

@@ -5,10 +5,10 @@
 // Left to the soak, because process/members/removal-and-transfer moves servers to other ports.
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { inLab } from './lab.js';
-import { assertRecords } from './lab-records.js';
-import { labRequirements } from './lab-requirements.js';
+import { testWith } from '../requirements.ts';
+import { inLab } from './lab.ts';
+import { assertRecords } from './lab-records.ts';
+import { labRequirements } from './lab-requirements.ts';
 
 const test = testWith(...labRequirements);
 

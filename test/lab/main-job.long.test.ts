@@ -13,19 +13,19 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { sample } from '../soak.js';
-import { inLab, type Lab } from './lab.js';
-import { assertRecords } from './lab-records.js';
-import { labRequirements } from './lab-requirements.js';
+import { testWith } from '../requirements.ts';
+import { sample } from '../soak.ts';
+import { inLab, type Lab } from './lab.ts';
+import { assertRecords } from './lab-records.ts';
+import { labRequirements } from './lab-requirements.ts';
 import {
   type LabServer,
   type LabStart,
   metricsPort,
   plainEnvironment,
   program,
-} from './lab-server.js';
-import { letClientsIn, letIn, stepOf } from './letting-in.js';
+} from './lab-server.ts';
+import { letClientsIn, letIn, stepOf } from './letting-in.ts';
 
 const test = testWith(...labRequirements);
 

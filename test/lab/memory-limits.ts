@@ -4,8 +4,8 @@
  */
 
 import * as fs from 'node:fs';
-import { mebibyte } from '../../src/base/text/units.js';
-import { type Requirement, succeeds } from '../requirements.js';
+import { mebibyte } from '../../src/base/text/units.ts';
+import { type Requirement, succeeds } from '../requirements.ts';
 
 /** Where the lab creates its groups, and the names of their files. */
 interface Hierarchy {

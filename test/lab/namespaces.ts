@@ -8,8 +8,8 @@
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { removeDisks } from './disks.js';
-import { runTool } from './system-tool.js';
+import { removeDisks } from './disks.ts';
+import { runTool } from './system-tool.ts';
 
 const prefix = 'quorate-lab';
 const pattern = /^quorate-lab-(\d+)-(\d+)-/;

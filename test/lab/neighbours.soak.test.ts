@@ -9,12 +9,12 @@
 
 import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import { testWith } from '../requirements.js';
-import { Application } from './application.js';
-import { inLab, type Lab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import { LabServer } from './lab-server.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import { testWith } from '../requirements.ts';
+import { Application } from './application.ts';
+import { inLab, type Lab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { LabServer } from './lab-server.ts';
 
 const test = testWith(...labRequirements);
 

@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { inLab, type Lab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import { packetFilter } from './packet-filter.js';
+import { testWith } from '../requirements.ts';
+import { inLab, type Lab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { packetFilter } from './packet-filter.ts';
 
 const port = 7000;
 

@@ -9,10 +9,10 @@
 
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { within } from '../support/process/servers.js';
-import { inside, newLabName, pidsInside, removeNamespace, removeStale } from './namespaces.js';
-import { hardwareAddress, packetFilter } from './packet-filter.js';
-import { runTool } from './system-tool.js';
+import { within } from '../support/process/servers.ts';
+import { inside, newLabName, pidsInside, removeNamespace, removeStale } from './namespaces.ts';
+import { hardwareAddress, packetFilter } from './packet-filter.ts';
+import { runTool } from './system-tool.ts';
 
 /** Maximum time until a port forwards after its link is up, milliseconds. 1 s was observed. */
 const portMillis = 5000;

@@ -3,7 +3,7 @@
  * all vote. Uses the times in the servers' logs where they have them.
  */
 
-import { Lab } from './lab.js';
+import { Lab } from './lab.ts';
 
 /** Results of one run, seconds. */
 export interface Assembly {

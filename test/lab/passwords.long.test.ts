@@ -8,11 +8,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { newSecretText } from '../../src/transport/network/network-secret.js';
-import { testWith } from '../requirements.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import { runTool } from './system-tool.js';
+import { newSecretText } from '../../src/transport/network/network-secret.ts';
+import { testWith } from '../requirements.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { runTool } from './system-tool.ts';
 
 const test = testWith(...labRequirements);
 

@@ -4,10 +4,10 @@
 
 // Left to the soak, because the simulator has such networks too.
 
-import { testWith } from '../requirements.js';
-import { inLab } from './lab.js';
-import { assertRecords } from './lab-records.js';
-import { labRequirements } from './lab-requirements.js';
+import { testWith } from '../requirements.ts';
+import { inLab } from './lab.ts';
+import { assertRecords } from './lab-records.ts';
+import { labRequirements } from './lab-requirements.ts';
 
 const test = testWith(...labRequirements);
 

@@ -6,12 +6,12 @@
 // runs alone: beside other files, a sync on these loop devices takes seconds, and servers time out
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { soakWith } from '../soak.js';
-import { inLab } from './lab.js';
-import { diskRequirements } from './lab-requirements.js';
-import { runPowerCuts } from './powercuts.js';
-import { steadyLoad } from './trial.js';
+import { testWith } from '../requirements.ts';
+import { soakWith } from '../soak.ts';
+import { inLab } from './lab.ts';
+import { diskRequirements } from './lab-requirements.ts';
+import { runPowerCuts } from './powercuts.ts';
+import { steadyLoad } from './trial.ts';
 
 const test = testWith(...diskRequirements);
 

@@ -6,11 +6,11 @@
  */
 
 import { fileURLToPath } from 'node:url';
-import { nowMicros } from './agent-calls.js';
-import { Disk } from './disks.js';
-import type { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
-import { assertAllRun, Trial, type TrialOptions, type TrialReport } from './trial.js';
+import { nowMicros } from './agent-calls.ts';
+import { Disk } from './disks.ts';
+import type { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
+import { assertAllRun, Trial, type TrialOptions, type TrialReport } from './trial.ts';
 
 const periodMillis = 3000;
 

@@ -5,11 +5,11 @@
 // Left to the soak, because process/disks/log-repair damages a log too.
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import { rotDefaults, runRot } from './rot.js';
-import { steadyLoad } from './trial.js';
+import { testWith } from '../requirements.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { rotDefaults, runRot } from './rot.ts';
+import { steadyLoad } from './trial.ts';
 
 const test = testWith(...labRequirements);
 

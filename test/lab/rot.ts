@@ -8,11 +8,11 @@
  * losses.
  */
 
-import { nowMicros } from './agent-calls.js';
-import { turnBits } from './bit-rot.js';
-import type { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
-import { assertAllRun, pauseUntil, Trial, type TrialOptions, type TrialReport } from './trial.js';
+import { nowMicros } from './agent-calls.ts';
+import { turnBits } from './bit-rot.ts';
+import type { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
+import { assertAllRun, pauseUntil, Trial, type TrialOptions, type TrialReport } from './trial.ts';
 
 /** Options of bit rot. */
 export interface RotOptions extends TrialOptions {

@@ -17,29 +17,29 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { BadWord, runTool } from '../bad-word.js';
-import { calmDefaults, calmText, measureCalm } from './calm.js';
-import { type Death, measureDeaths } from './deaths.js';
-import { deployServers, deploysText, runDeploys, serverKinds } from './deploys.js';
-import { runKills } from './kills.js';
-import { Lab } from './lab.js';
-import { whyNoLab } from './network.js';
-import { type Assembly, measureAssembly, summary } from './numbers.js';
+import { BadWord, runTool } from '../bad-word.ts';
+import { calmDefaults, calmText, measureCalm } from './calm.ts';
+import { type Death, measureDeaths } from './deaths.ts';
+import { deployServers, deploysText, runDeploys, serverKinds } from './deploys.ts';
+import { runKills } from './kills.ts';
+import { Lab } from './lab.ts';
+import { whyNoLab } from './network.ts';
+import { type Assembly, measureAssembly, summary } from './numbers.ts';
 import {
   type OutsideOptions,
   outsideDefaults,
   outsideRequirements,
   outsideServers,
   runOutside,
-} from './outside/outside.js';
-import { powerCutDefaults, runPowerCuts } from './powercuts.js';
-import { rotDefaults, runRot } from './rot.js';
-import { measureSteady } from './steady.js';
-import { Storm, type StormOptions, stormDefaults } from './storm.js';
-import { faultKinds } from './storm-faults.js';
-import { steadyLoad, type TrialOptions, type TrialReport } from './trial.js';
-import { zoneServers } from './zone-cluster.js';
-import { Zones, zonesText } from './zones.js';
+} from './outside/outside.ts';
+import { powerCutDefaults, runPowerCuts } from './powercuts.ts';
+import { rotDefaults, runRot } from './rot.ts';
+import { measureSteady } from './steady.ts';
+import { Storm, type StormOptions, stormDefaults } from './storm.ts';
+import { faultKinds } from './storm-faults.ts';
+import { steadyLoad, type TrialOptions, type TrialReport } from './trial.ts';
+import { zoneServers } from './zone-cluster.ts';
+import { Zones, zonesText } from './zones.ts';
 
 const runner = fileURLToPath(new URL('../run.ts', import.meta.url));
 

@@ -4,9 +4,9 @@
  * must not make it do so.
  */
 
-import { type CalmReport, calmDefaults, calmFlags, floodCalmly } from './calm.js';
-import type { Lab } from './lab.js';
-import { ZoneCluster } from './zone-cluster.js';
+import { type CalmReport, calmDefaults, calmFlags, floodCalmly } from './calm.ts';
+import type { Lab } from './lab.ts';
+import { ZoneCluster } from './zone-cluster.ts';
 
 /** The result of a steady load. */
 export interface SteadyReport {

@@ -4,10 +4,10 @@
  * the storm continues with the same number of servers.
  */
 
-import type { Rng } from '../../src/base/rng.js';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import type { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
+import type { Rng } from '../../src/base/rng.ts';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
 
 /** All kinds of faults. */
 export const faultKinds = [

@@ -6,10 +6,10 @@
 // runs alone: beside other tests, the share of time with appends measures the machine's load
 
 import * as assert from 'uvu/assert';
-import { testWith } from '../requirements.js';
-import { inLab } from './lab.js';
-import { labRequirements } from './lab-requirements.js';
-import { Storm, stormDefaults } from './storm.js';
+import { testWith } from '../requirements.ts';
+import { inLab } from './lab.ts';
+import { labRequirements } from './lab-requirements.ts';
+import { Storm, stormDefaults } from './storm.ts';
 
 const test = testWith(...labRequirements);
 

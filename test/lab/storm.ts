@@ -4,9 +4,9 @@
  * of every trial.
  */
 
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import { nowMicros } from './agent-calls.js';
-import type { Lab } from './lab.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import { nowMicros } from './agent-calls.ts';
+import type { Lab } from './lab.ts';
 import {
   begin,
   type Fault,
@@ -14,8 +14,8 @@ import {
   faultKinds,
   type Scene,
   victimsOf,
-} from './storm-faults.js';
-import { pauseUntil, Trial, type TrialOptions, type TrialReport } from './trial.js';
+} from './storm-faults.ts';
+import { pauseUntil, Trial, type TrialOptions, type TrialReport } from './trial.ts';
 
 /** Options of a storm. */
 export interface StormOptions extends TrialOptions {

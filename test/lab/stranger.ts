@@ -5,10 +5,10 @@
  * with the answer to each request.
  */
 
-import { connect } from '../../src/client/connect.js';
-import { connectEtcd } from '../bench/peers/etcd-client.js';
-import { connectZooKeeper } from '../bench/peers/zookeeper-client.js';
-import { within } from '../support/process/servers.js';
+import { connect } from '../../src/client/connect.ts';
+import { connectEtcd } from '../bench/peers/etcd-client.ts';
+import { connectZooKeeper } from '../bench/peers/zookeeper-client.ts';
+import { within } from '../support/process/servers.ts';
 
 const [host, port, metricsPort] = process.argv.slice(2);
 const targets = [`${host}:${port}`];

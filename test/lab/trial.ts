@@ -7,18 +7,18 @@
  * `powercuts.ts`, `rot.ts`) are drawn from a seed, but their exact timing depends on the machine.
  */
 
-import { Rng } from '../../src/base/rng.js';
-import type { StreamOperation } from '../sim/checkers/stream-history.js';
-import { nowMicros } from './agent-calls.js';
+import { Rng } from '../../src/base/rng.ts';
+import type { StreamOperation } from '../sim/checkers/stream-history.ts';
+import { nowMicros } from './agent-calls.ts';
 import {
   type Availability,
   availability,
   type Judgement,
   type Outage,
   validate,
-} from './history.js';
-import type { Lab } from './lab.js';
-import type { LabServer, LabStart } from './lab-server.js';
+} from './history.ts';
+import type { Lab } from './lab.ts';
+import type { LabServer, LabStart } from './lab-server.ts';
 
 /** Options of every trial. */
 export interface TrialOptions {

@@ -4,9 +4,9 @@
  * of the policy are the defaults. The clients are beside the servers of zone a.
  */
 
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import type { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
 
 const zones = ['a', 'b', 'c'] as const;
 

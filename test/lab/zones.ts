@@ -9,14 +9,14 @@
  */
 
 import * as os from 'node:os';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
-import { nowMicros } from './agent-calls.js';
-import { type Busy, busySince, busyText } from './busy.js';
-import { Disk } from './disks.js';
-import type { Lab } from './lab.js';
-import type { LabServer } from './lab-server.js';
-import { assertAllRun, pauseUntil, steadyLoad, Trial, type TrialReport } from './trial.js';
-import { farZone, ZoneCluster, zoneOf, zoneVoters } from './zone-cluster.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import { nowMicros } from './agent-calls.ts';
+import { type Busy, busySince, busyText } from './busy.ts';
+import { Disk } from './disks.ts';
+import type { Lab } from './lab.ts';
+import type { LabServer } from './lab-server.ts';
+import { assertAllRun, pauseUntil, steadyLoad, Trial, type TrialReport } from './trial.ts';
+import { farZone, ZoneCluster, zoneOf, zoneVoters } from './zone-cluster.ts';
 
 /** The tolerance must be restored within this time wherever a standby exists. */
 const goalSeconds = 30;

@@ -4,13 +4,13 @@
  * worked out once. A state of the world is then a few numbers.
  */
 
-import { assert } from '../../src/base/assert.js';
-import type { Message } from '../../src/raft/messages.js';
-import { type Configuration, type LogBase, type MemberId, noMember } from '../../src/raft/types.js';
-import { type Action, isEnabled, type ModelServer } from './model-server.js';
-import { stateOf } from './plain-core.js';
-import { type Hashes, hashesOf } from './state-hash.js';
-import { entryText, messageText, type Renaming, serverText } from './state-text.js';
+import { assert } from '../../src/base/assert.ts';
+import type { Message } from '../../src/raft/messages.ts';
+import { type Configuration, type LogBase, type MemberId, noMember } from '../../src/raft/types.ts';
+import { type Action, isEnabled, type ModelServer } from './model-server.ts';
+import { stateOf } from './plain-core.ts';
+import { type Hashes, hashesOf } from './state-hash.ts';
+import { entryText, messageText, type Renaming, serverText } from './state-text.ts';
 
 /** Live servers kept; others are made again from the state they came from. */
 const liveMax = 60_000;

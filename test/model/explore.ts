@@ -5,19 +5,19 @@
  * bootstrap members are one.
  */
 
-import type { LogBase, MemberChange, MemberId } from '../../src/raft/types.js';
-import { bootstrapMembers } from '../unit/raft/checker.js';
-import { Automata, type LocalState, type Prefix, prefixAt, type SentMessage } from './automata.js';
+import type { LogBase, MemberChange, MemberId } from '../../src/raft/types.ts';
+import { bootstrapMembers } from '../unit/raft/checker.ts';
+import { Automata, type LocalState, type Prefix, prefixAt, type SentMessage } from './automata.ts';
 import {
   commitFault,
   completenessFault,
   configurationFault,
   matchingFault,
   voteFault,
-} from './invariants.js';
-import { type Action, ModelServer } from './model-server.js';
-import { addHashes, type Hashes, hashesOf, hashText, SeenHashes } from './state-hash.js';
-import type { Renaming } from './state-text.js';
+} from './invariants.ts';
+import { type Action, ModelServer } from './model-server.ts';
+import { addHashes, type Hashes, hashesOf, hashText, SeenHashes } from './state-hash.ts';
+import type { Renaming } from './state-text.ts';
 
 /** The bounds of a world. */
 export interface Bounds {

@@ -3,10 +3,10 @@
  * the world knew, and says what broke, or null.
  */
 
-import { majority } from '../../src/raft/configuration/quorum.js';
-import type { Message } from '../../src/raft/messages.js';
-import type { Configuration } from '../../src/raft/types.js';
-import { type LocalState, type Prefix, prefixAt } from './automata.js';
+import { majority } from '../../src/raft/configuration/quorum.ts';
+import type { Message } from '../../src/raft/messages.ts';
+import type { Configuration } from '../../src/raft/types.ts';
+import { type LocalState, type Prefix, prefixAt } from './automata.ts';
 
 /** Log matching: equal index and term, equal prefix. */
 export function matchingFault(one: Prefix, other: Prefix): string | null {

@@ -4,11 +4,11 @@
  * timer runs out, a leader is forgotten or resigns whenever an action reports it.
  */
 
-import { RaftCore } from '../../src/raft/core.js';
-import type { Effect } from '../../src/raft/effects.js';
-import type { Input } from '../../src/raft/inputs.js';
-import type { Message } from '../../src/raft/messages.js';
-import { raftOptionsDefault } from '../../src/raft/options.js';
+import { RaftCore } from '../../src/raft/core.ts';
+import type { Effect } from '../../src/raft/effects.ts';
+import type { Input } from '../../src/raft/inputs.ts';
+import type { Message } from '../../src/raft/messages.ts';
+import { raftOptionsDefault } from '../../src/raft/options.ts';
 import type {
   ConfigurationAt,
   Entry,
@@ -17,8 +17,8 @@ import type {
   MemberChange,
   MemberId,
   TermRun,
-} from '../../src/raft/types.js';
-import { copyCore, stateOf } from './plain-core.js';
+} from '../../src/raft/types.ts';
+import { copyCore, stateOf } from './plain-core.ts';
 
 /** What may happen to a server. */
 export type Action =

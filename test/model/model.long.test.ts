@@ -7,8 +7,8 @@
 import { spawnSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../soak.js';
-import { worlds } from './worlds.js';
+import { sample } from '../soak.ts';
+import { worlds } from './worlds.ts';
 
 function explore(asked: readonly string[], env: NodeJS.ProcessEnv): [number | null, string] {
   const preloads = ['--import', 'tsx', '--import', './test/model/register.ts'];

@@ -5,12 +5,12 @@
  * `unknownFields` speak, so that no new field is forgotten in the comparison.
  */
 
-import type { RaftCore } from '../../src/raft/core.js';
-import type { LeaderReads } from '../../src/raft/reads/read-queue.js';
-import { Leading } from '../../src/raft/replication/leading.js';
-import type { RaftLog } from '../../src/raft/replication/log.js';
-import type { Progress } from '../../src/raft/replication/progress.js';
-import type { CoreState } from '../../src/raft/state.js';
+import type { RaftCore } from '../../src/raft/core.ts';
+import type { LeaderReads } from '../../src/raft/reads/read-queue.ts';
+import { Leading } from '../../src/raft/replication/leading.ts';
+import type { RaftLog } from '../../src/raft/replication/log.ts';
+import type { Progress } from '../../src/raft/replication/progress.ts';
+import type { CoreState } from '../../src/raft/state.ts';
 
 /** A write that was given out and not answered. */
 interface PlainWrite {

@@ -4,7 +4,7 @@
  */
 
 import { readdirSync } from 'node:fs';
-import type { SourcePatch } from '../mutants/source-patch.js';
+import type { SourcePatch } from '../mutants/source-patch.ts';
 
 /** The patches; `mutant`: one more, to see that the model finds it. */
 export function plainPatches(mutant: SourcePatch | null = null): readonly SourcePatch[] {

@@ -4,8 +4,8 @@
  */
 
 import { register } from 'node:module';
-import { mutants } from '../mutants/mutants.js';
-import { plainPatches } from './plain-patches.js';
+import { mutants } from '../mutants/mutants.ts';
+import { plainPatches } from './plain-patches.ts';
 
 const mutant = mutants.find(({ name }) => name === process.env['MUTANT']);
 const patch = mutant === undefined ? null : { file: mutant.file, from: mutant.from, to: mutant.to };

@@ -5,11 +5,11 @@
  * STATES=n and SECONDS=n bound each world.
  */
 
-import { bootstrapMembers } from '../unit/raft/checker.js';
-import { Exploration, type Findings } from './explore.js';
-import { ModelServer } from './model-server.js';
-import { unknownFields } from './plain-core.js';
-import { worlds } from './worlds.js';
+import { bootstrapMembers } from '../unit/raft/checker.ts';
+import { Exploration, type Findings } from './explore.ts';
+import { ModelServer } from './model-server.ts';
+import { unknownFields } from './plain-core.ts';
+import { worlds } from './worlds.ts';
 
 const limits = {
   statesMax: Number(process.env['STATES'] || 5_000_000),

@@ -4,11 +4,11 @@
  * servers can be told to be one. Of time nothing is left but what the present tick has done.
  */
 
-import type { Message } from '../../src/raft/messages.js';
-import type { Leading } from '../../src/raft/replication/leading.js';
-import type { Configuration, Entry, MemberId } from '../../src/raft/types.js';
-import type { ModelServer } from './model-server.js';
-import { type PlainLog, type PlainProgress, stateOf } from './plain-core.js';
+import type { Message } from '../../src/raft/messages.ts';
+import type { Leading } from '../../src/raft/replication/leading.ts';
+import type { Configuration, Entry, MemberId } from '../../src/raft/types.ts';
+import type { ModelServer } from './model-server.ts';
+import { type PlainLog, type PlainProgress, stateOf } from './plain-core.ts';
 
 /** Names members: the identity, or one of their swaps. */
 export type Renaming = (id: MemberId) => MemberId;

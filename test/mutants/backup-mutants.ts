@@ -2,7 +2,7 @@
  * Mutants of backups and restores, of force-new-cluster, and of imports and exports.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const backupMutants: readonly Mutant[] = [
   // Backups

@@ -2,7 +2,7 @@
  * Mutants of creating and joining a cluster, and of the identity of servers and clusters.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const bootstrapMutants: readonly Mutant[] = [
   // Creating and joining

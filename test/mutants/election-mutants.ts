@@ -2,7 +2,7 @@
  * Mutants of elections: who gets a vote, who may be a candidate, and what a majority is.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const electionMutants: readonly Mutant[] = [
   {

@@ -2,7 +2,7 @@
  * Mutants of etcd's API. Those of its users are in permission-mutants.ts.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const etcdMutants: readonly Mutant[] = [
   {

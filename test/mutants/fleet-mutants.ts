@@ -3,7 +3,7 @@
  * events of members.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 const killer = { file: 'sim/scenarios/fleet-worlds.long.test.ts', test: 'shards have one owner' };
 

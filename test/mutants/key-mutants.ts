@@ -2,7 +2,7 @@
  * Mutants of keys: their history, transactions, deletions and watches.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const keyMutants: readonly Mutant[] = [
   // Keys

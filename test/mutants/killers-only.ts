@@ -4,7 +4,7 @@
  */
 
 import { register } from 'node:module';
-import { mutants } from './mutants.js';
+import { mutants } from './mutants.ts';
 
 const file = process.argv[1] ?? '';
 const names = mutants.flatMap(({ killer }) =>

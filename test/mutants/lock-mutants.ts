@@ -2,7 +2,7 @@
  * Mutants of leases and locks: no lease ends early, and no lock has too many holders.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const lockMutants: readonly Mutant[] = [
   // Leases

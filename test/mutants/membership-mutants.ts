@@ -2,7 +2,7 @@
  * Mutants of changes to the members: joint consensus, and the planner's rules that keep a majority.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const membershipMutants: readonly Mutant[] = [
   // Joint consensus

@@ -6,8 +6,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mutants } from './mutants.js';
-import { patched } from './source-patch.js';
+import { mutants } from './mutants.ts';
+import { patched } from './source-patch.ts';
 
 const page = readFileSync('test/mutants/traps.md', 'utf8');
 

@@ -3,23 +3,23 @@
  * killed. mutants.test.ts says which rules get one.
  */
 
-import { backupMutants } from './backup-mutants.js';
-import { bootstrapMutants } from './bootstrap-mutants.js';
-import { electionMutants } from './election-mutants.js';
-import { etcdMutants } from './etcd-mutants.js';
-import { fleetMutants } from './fleet-mutants.js';
-import { keyMutants } from './key-mutants.js';
-import { lockMutants } from './lock-mutants.js';
-import { membershipMutants } from './membership-mutants.js';
-import type { Mutant } from './mutant.js';
-import { permissionMutants } from './permission-mutants.js';
-import { replicationMutants } from './replication-mutants.js';
-import { requestMutants } from './request-mutants.js';
-import { secretMutants } from './secret-mutants.js';
-import { snapshotMutants } from './snapshot-mutants.js';
-import { storageMutants } from './storage-mutants.js';
-import { streamMutants } from './stream-mutants.js';
-import { zooKeeperMutants } from './zookeeper-mutants.js';
+import { backupMutants } from './backup-mutants.ts';
+import { bootstrapMutants } from './bootstrap-mutants.ts';
+import { electionMutants } from './election-mutants.ts';
+import { etcdMutants } from './etcd-mutants.ts';
+import { fleetMutants } from './fleet-mutants.ts';
+import { keyMutants } from './key-mutants.ts';
+import { lockMutants } from './lock-mutants.ts';
+import { membershipMutants } from './membership-mutants.ts';
+import type { Mutant } from './mutant.ts';
+import { permissionMutants } from './permission-mutants.ts';
+import { replicationMutants } from './replication-mutants.ts';
+import { requestMutants } from './request-mutants.ts';
+import { secretMutants } from './secret-mutants.ts';
+import { snapshotMutants } from './snapshot-mutants.ts';
+import { storageMutants } from './storage-mutants.ts';
+import { streamMutants } from './stream-mutants.ts';
+import { zooKeeperMutants } from './zookeeper-mutants.ts';
 
 /** Every mutant, each name once. */
 export const mutants: readonly Mutant[] = [

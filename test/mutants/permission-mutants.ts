@@ -2,7 +2,7 @@
  * Mutants of authentication and permissions, for all protocols and for the console.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const permissionMutants: readonly Mutant[] = [
   // Tokens, passwords, certificates and the secret

@@ -4,7 +4,7 @@
  */
 
 import { register } from 'node:module';
-import { mutants } from './mutants.js';
+import { mutants } from './mutants.ts';
 
 const name = process.env['MUTANT'];
 const mutant = mutants.find((each) => each.name === name);

@@ -2,7 +2,7 @@
  * Mutants of replication: when an entry is acknowledged, committed and applied.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const replicationMutants: readonly Mutant[] = [
   {

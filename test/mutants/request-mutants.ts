@@ -2,7 +2,7 @@
  * Mutants of what holds for every request: a read is not stale, and a write is applied only once.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const requestMutants: readonly Mutant[] = [
   // Reads

@@ -11,11 +11,11 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { takeShard } from '../soak/shard.js';
-import type { Mutant } from './mutant.js';
-import { mutants } from './mutants.js';
-import { simulate } from './simulate.js';
-import { patched } from './source-patch.js';
+import { takeShard } from '../soak/shard.ts';
+import type { Mutant } from './mutant.ts';
+import { mutants } from './mutants.ts';
+import { simulate } from './simulate.ts';
+import { patched } from './source-patch.ts';
 
 /** A mutant may make a test run on for ever: that it was stopped does not count as killed. */
 const limitMillis = 120_000;

@@ -2,7 +2,7 @@
  * Mutants of the rules by which a server that was given no secret makes or finds one.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 const servers = 'integration/server/own-secret.long.test.ts';
 const neighbours = 'unit/server/neighbours.test.ts';

@@ -4,7 +4,7 @@
  */
 
 import { spawn } from 'node:child_process';
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 /** What came of a search. */
 export interface Search {

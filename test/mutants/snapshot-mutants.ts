@@ -2,7 +2,7 @@
  * Mutants of snapshots: what they contain, and how they are written, sent and installed.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const snapshotMutants: readonly Mutant[] = [
   {

@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { transform } from 'esbuild';
-import { patched, type SourcePatch } from './source-patch.js';
+import { patched, type SourcePatch } from './source-patch.ts';
 
 interface LoadContext {
   readonly format?: string | null;

@@ -2,7 +2,7 @@
  * Mutants of what a server keeps on disk: the log, the store, and the data directory.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const storageMutants: readonly Mutant[] = [
   // The log

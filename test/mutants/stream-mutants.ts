@@ -2,7 +2,7 @@
  * Mutants of streams and queues: conditions of appends, trims, readers and consumers.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const streamMutants: readonly Mutant[] = [
   // Streams

@@ -2,7 +2,7 @@
  * Mutants of ZooKeeper's protocol. Those of its logins and ACLs are in permission-mutants.ts.
  */
 
-import type { Mutant } from './mutant.js';
+import type { Mutant } from './mutant.ts';
 
 export const zooKeeperMutants: readonly Mutant[] = [
   {

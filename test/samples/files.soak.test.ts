@@ -9,11 +9,11 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../src/client/client.js';
-import { testWith, tool } from '../requirements.js';
-import { quorate } from '../support/process/commands.js';
-import { type ServerProcess, Servers } from '../support/process/servers.js';
-import { samplesNamed } from './releases.js';
+import type { Client } from '../../src/client/client.ts';
+import { testWith, tool } from '../requirements.ts';
+import { quorate } from '../support/process/commands.ts';
+import { type ServerProcess, Servers } from '../support/process/servers.ts';
+import { samplesNamed } from './releases.ts';
 
 const test = testWith(tool('tar', 'system'));
 

@@ -12,10 +12,10 @@
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { quorate } from '../support/process/commands.js';
-import { eventually } from '../support/process/eventually.js';
-import { type ServerProcess, Servers } from '../support/process/servers.js';
-import { type Build, readItems, writeItems } from './items.js';
+import { quorate } from '../support/process/commands.ts';
+import { eventually } from '../support/process/eventually.ts';
+import { type ServerProcess, Servers } from '../support/process/servers.ts';
+import { type Build, readItems, writeItems } from './items.ts';
 
 /** Small segments keep the archive small, and let the log be compacted soon. */
 const environment = { QUORATE_SEGMENT_BYTES_MAX: `${4 * 2 ** 20}` };

@@ -8,16 +8,16 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { migrations } from '../../src/server/migrations/steps.js';
-import { identityFormat } from '../../src/storage/directory/directory-files.js';
-import { testWith, tool } from '../requirements.js';
-import { quorate } from '../support/process/commands.js';
-import { eventually } from '../support/process/eventually.js';
-import { type ServerProcess, Servers } from '../support/process/servers.js';
-import { filesIn, formatSample, unpack } from './format-samples.js';
-import { writeFormatSample } from './format-writer.js';
-import { Build, type Contents, password, readItems } from './items.js';
-import { isAddingSamples } from './releases.js';
+import { migrations } from '../../src/server/migrations/steps.ts';
+import { identityFormat } from '../../src/storage/directory/directory-files.ts';
+import { testWith, tool } from '../requirements.ts';
+import { quorate } from '../support/process/commands.ts';
+import { eventually } from '../support/process/eventually.ts';
+import { type ServerProcess, Servers } from '../support/process/servers.ts';
+import { filesIn, formatSample, unpack } from './format-samples.ts';
+import { writeFormatSample } from './format-writer.ts';
+import { Build, type Contents, password, readItems } from './items.ts';
+import { isAddingSamples } from './releases.ts';
 
 const test = testWith(tool('tar', 'system'));
 

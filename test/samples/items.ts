@@ -7,8 +7,8 @@ import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../src/client/client.js';
-import { quorate } from '../support/process/commands.js';
+import type { Client } from '../../src/client/client.ts';
+import { quorate } from '../support/process/commands.ts';
 
 /** The password of every user in the samples. */
 export const password = 'correct horse battery staple';

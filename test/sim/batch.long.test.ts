@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runBatch, type SeedRuns, WorkerLost } from './batch.js';
-import { areMarksDue } from './marks.js';
-import { replayCommand } from './replay.js';
+import { runBatch, type SeedRuns, WorkerLost } from './batch.ts';
+import { areMarksDue } from './marks.ts';
+import { replayCommand } from './replay.ts';
 
 const lists: readonly SeedRuns[] = [
   { seeds: [3], seconds: 1, servers: 3, without: ['wipe', 'together'] },

@@ -36,7 +36,7 @@ import {
   watchesClass,
   zonesClass,
   zooKeeperClass,
-} from './swarm.js';
+} from './swarm.ts';
 
 /** Seeds that run without the kinds in `without`. */
 export interface SeedList {

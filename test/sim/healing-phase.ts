@@ -5,15 +5,15 @@
  * it. At last, neither the configuration nor the leader may change for a long time.
  */
 
-import type { Configuration, MemberInfo } from '../../src/raft/types.js';
-import { moreThanHalf } from './checkers/majorities.js';
-import { type Placed, whyNotPreferred, whyNotSafest } from './checkers/placement-checker.js';
-import { demand } from './checkers/violation.js';
-import type { SimHost } from './env/sim-host.js';
-import { infect, patientsOf, restart } from './faults/illnesses.js';
-import { separateZones } from './faults/zone-faults.js';
-import type { World } from './world.js';
-import { type Illness, pick } from './zones.js';
+import type { Configuration, MemberInfo } from '../../src/raft/types.ts';
+import { moreThanHalf } from './checkers/majorities.ts';
+import { type Placed, whyNotPreferred, whyNotSafest } from './checkers/placement-checker.ts';
+import { demand } from './checkers/violation.ts';
+import type { SimHost } from './env/sim-host.ts';
+import { infect, patientsOf, restart } from './faults/illnesses.ts';
+import { separateZones } from './faults/zone-faults.ts';
+import type { World } from './world.ts';
+import { type Illness, pick } from './zones.ts';
 
 /** A crash counts for this many times `dead-after`, and a member that has failed often waits this
  * many stabilisation times (docs/design/healing.md). */

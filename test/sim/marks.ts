@@ -3,7 +3,7 @@
  * less than it seems to.
  */
 
-import type { BatchOptions } from './replay.js';
+import type { BatchOptions } from './replay.ts';
 
 /** All marks. A large enough batch fails when one of them was never hit. */
 export const markNames = [

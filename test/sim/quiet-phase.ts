@@ -5,20 +5,20 @@
  * of members agree with the truth.
  */
 
-import type { MemberId } from '../../src/raft/types.js';
-import type { Machine } from '../../src/state/machine.js';
-import { wrongMemberEvents } from './checkers/member-events-checker.js';
-import { checkRecords } from './checkers/record-checker.js';
-import type { TrackedMember } from './checkers/tracked-member.js';
-import { demand } from './checkers/violation.js';
-import type { SimHost } from './env/sim-host.js';
-import { StoreFile } from './env/sim-store.js';
-import type { BootstrapFaults } from './faults/bootstrap-faults.js';
-import { coreHosts, isEnough } from './faults/core-hosts.js';
-import { newerVersion } from './faults/upgrades.js';
-import { upgradesClass } from './swarm.js';
-import type { QueueWork } from './workloads/queue-work.js';
-import type { World } from './world.js';
+import type { MemberId } from '../../src/raft/types.ts';
+import type { Machine } from '../../src/state/machine.ts';
+import { wrongMemberEvents } from './checkers/member-events-checker.ts';
+import { checkRecords } from './checkers/record-checker.ts';
+import type { TrackedMember } from './checkers/tracked-member.ts';
+import { demand } from './checkers/violation.ts';
+import type { SimHost } from './env/sim-host.ts';
+import { StoreFile } from './env/sim-store.ts';
+import type { BootstrapFaults } from './faults/bootstrap-faults.ts';
+import { coreHosts, isEnough } from './faults/core-hosts.ts';
+import { newerVersion } from './faults/upgrades.ts';
+import { upgradesClass } from './swarm.ts';
+import type { QueueWork } from './workloads/queue-work.ts';
+import type { World } from './world.ts';
 
 /** After the end of all faults, a write must be acknowledged within this many election timeouts,
  * plus the time that a client takes to find the leader, milliseconds. */

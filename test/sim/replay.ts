@@ -3,7 +3,7 @@
  * the mutant, if one was active.
  */
 
-import type { FaultClass } from './swarm.js';
+import type { FaultClass } from './swarm.ts';
 
 /** Options shared by the runs of a batch. */
 export interface BatchOptions {

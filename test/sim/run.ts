@@ -8,14 +8,14 @@
 
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { BadWord, runTool } from '../bad-word.js';
-import { runBatch, type SeedRuns, WorkerLost, work, workerWord } from './batch.js';
-import { corpus, type SeedList } from './corpus.js';
-import { areMarksDue, type Mark, Marks, markNames } from './marks.js';
-import { type BatchOptions, replayCommand } from './replay.js';
-import { shrink } from './shrink.js';
-import { type FaultClass, faultClasses } from './swarm.js';
-import type { RunResult } from './world.js';
+import { BadWord, runTool } from '../bad-word.ts';
+import { runBatch, type SeedRuns, WorkerLost, work, workerWord } from './batch.ts';
+import { corpus, type SeedList } from './corpus.ts';
+import { areMarksDue, type Mark, Marks, markNames } from './marks.ts';
+import { type BatchOptions, replayCommand } from './replay.ts';
+import { shrink } from './shrink.ts';
+import { type FaultClass, faultClasses } from './swarm.ts';
+import type { RunResult } from './world.ts';
 
 /** Sums over a batch. */
 class Totals {

@@ -3,10 +3,10 @@
  * failure counts, not only the original one, because the result only needs to be easy to analyse.
  */
 
-import { inMacroTask } from './env/scheduler.js';
-import type { BatchOptions, SeedRun } from './replay.js';
-import type { FaultClass } from './swarm.js';
-import { type RunResult, runSeed } from './world.js';
+import { inMacroTask } from './env/scheduler.ts';
+import type { BatchOptions, SeedRun } from './replay.ts';
+import type { FaultClass } from './swarm.ts';
+import { type RunResult, runSeed } from './world.ts';
 
 /** The smallest failing run found. */
 export interface Shrunk extends SeedRun {

@@ -7,9 +7,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runBatch } from './batch.js';
-import { drawsOf } from './env/random-streams.js';
-import { inMacroTask } from './env/scheduler.js';
+import { runBatch } from './batch.ts';
+import { drawsOf } from './env/random-streams.ts';
+import { inMacroTask } from './env/scheduler.ts';
 import {
   bootstrapClass,
   departureClasses,
@@ -23,8 +23,8 @@ import {
   type Swarm,
   streamsClass,
   zonesClass,
-} from './swarm.js';
-import { type RunOptions, type RunResult, runSeed } from './world.js';
+} from './swarm.ts';
+import { type RunOptions, type RunResult, runSeed } from './world.ts';
 
 /** A seed whose world has a queue. */
 const queueSeed = 3;

@@ -14,17 +14,17 @@
  * A quarter have slow CPUs and thin lines.
  */
 
-import type { Rng } from '../../src/base/rng.js';
+import type { Rng } from '../../src/base/rng.ts';
 import {
   defaultPolicy,
   type MembershipPolicy,
-} from '../../src/cluster/membership/planner/policy.js';
-import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.js';
-import type { KeySizes } from '../../src/state/keys/key-values.js';
-import type { NetworkHabits } from './env/network.js';
-import type { DiskHabits } from './env/sim-disk.js';
-import type { TransportHabits } from './env/sim-transport.js';
-import { drawZones, pick, type Zones } from './zones.js';
+} from '../../src/cluster/membership/planner/policy.ts';
+import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.ts';
+import type { KeySizes } from '../../src/state/keys/key-values.ts';
+import type { NetworkHabits } from './env/network.ts';
+import type { DiskHabits } from './env/sim-disk.ts';
+import type { TransportHabits } from './env/sim-transport.ts';
+import { drawZones, pick, type Zones } from './zones.ts';
 
 /** Fault kinds that strike at random moments. */
 const blindClasses = [

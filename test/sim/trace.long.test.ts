@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Scheduler } from './env/scheduler.js';
-import { Trace } from './trace.js';
+import { Scheduler } from './env/scheduler.ts';
+import { Trace } from './trace.ts';
 
 function hashOf(...frames: readonly Uint8Array[]): string {
   const trace = new Trace(new Scheduler(), 0);

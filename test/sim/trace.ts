@@ -3,8 +3,8 @@
  * are kept as lines only on request, for people.
  */
 
-import type { Packet } from './env/connection.js';
-import type { Scheduler } from './env/scheduler.js';
+import type { Packet } from './env/connection.ts';
+import type { Scheduler } from './env/scheduler.ts';
 
 /** Mixes a number into a 32-bit hash. */
 export function mix(hash: number, value: number): number {

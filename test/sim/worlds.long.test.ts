@@ -6,11 +6,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../soak.js';
-import { runBatch } from './batch.js';
-import { corpus, type SeedList } from './corpus.js';
-import { Marks, markNames } from './marks.js';
-import { replayCommand } from './replay.js';
+import { sample } from '../soak.ts';
+import { runBatch } from './batch.ts';
+import { corpus, type SeedList } from './corpus.ts';
+import { Marks, markNames } from './marks.ts';
+import { replayCommand } from './replay.ts';
 
 const seedsWanted = Number(process.env['SEEDS'] ?? 15);
 

@@ -6,8 +6,8 @@
  */
 
 import * as fs from 'node:fs';
-import { cellsOf, type Result, tableRow } from './results.js';
-import type { Step } from './steps.js';
+import { cellsOf, type Result, tableRow } from './results.ts';
+import type { Step } from './steps.ts';
 
 /** Relative to the root of the clone. The table of results must be the end of the page. */
 export const resultsPagePath = 'test/soak/results.md';

@@ -9,7 +9,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import type { Step } from './steps.js';
+import type { Step } from './steps.ts';
 
 /** How long a step has after SIGTERM to stop its servers, milliseconds. */
 const stopMillisMax = 30_000;

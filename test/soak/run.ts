@@ -10,11 +10,11 @@
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
-import { BadWord, runTool } from '../bad-word.js';
-import { gitClone, type Requirement, root, succeeds } from '../requirements.js';
-import { Results } from './results.js';
-import { ResultsPage, resultsPagePath } from './results-page.js';
-import { type Size, type Step, stepsOf } from './steps.js';
+import { BadWord, runTool } from '../bad-word.ts';
+import { gitClone, type Requirement, root, succeeds } from '../requirements.ts';
+import { Results } from './results.ts';
+import { ResultsPage, resultsPagePath } from './results-page.ts';
+import { type Size, type Step, stepsOf } from './steps.ts';
 
 const stepMillisMax = 3_600_000;
 

@@ -10,10 +10,10 @@ import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Result, Results, type StepOptions } from './results.js';
-import { ResultsPage, resultsPagePath } from './results-page.js';
-import { takeShard } from './shard.js';
-import { type Step, stepsOf } from './steps.js';
+import { type Result, Results, type StepOptions } from './results.ts';
+import { ResultsPage, resultsPagePath } from './results-page.ts';
+import { takeShard } from './shard.ts';
+import { type Step, stepsOf } from './steps.ts';
 
 let directory = '';
 

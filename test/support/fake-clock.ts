@@ -4,7 +4,7 @@
  * or `elapse`. All other methods are synchronous.
  */
 
-import type { Clock, Timer } from '../../src/base/clock.js';
+import type { Clock, Timer } from '../../src/base/clock.ts';
 
 interface Alarm {
   readonly atMillis: number;

@@ -3,7 +3,7 @@
  * others.
  */
 
-import type { Usage } from '../../base/metrics/usage.js';
+import type { Usage } from '../../base/metrics/usage.ts';
 
 export class ClientLimit {
   readonly most: number;

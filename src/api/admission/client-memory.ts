@@ -12,14 +12,14 @@
  * wait for its memory, and it makes no progress.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { progressBytes, readMillisMax } from '../../base/limits.js';
-import { type Log, silentLog } from '../../base/log.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { Pacer } from '../../base/pacer.js';
-import { mebibyte } from '../../base/text/units.js';
-import { type Reader, ReadTurns } from './read-turns.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { progressBytes, readMillisMax } from '../../base/limits.ts';
+import { type Log, silentLog } from '../../base/log.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { Pacer } from '../../base/pacer.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { type Reader, ReadTurns } from './read-turns.ts';
 
 /** Largest message that is decoded before a login, bytes. A name and a password fit many times. */
 export const smallMessageBytes = 4096;

@@ -12,9 +12,9 @@
  * Invariant: each stopped socket is started again, whatever the other sockets bring.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { Lane, turnMillis } from '../../base/scheduler.js';
+import type { Clock } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { Lane, turnMillis } from '../../base/scheduler.ts';
 
 /** The reading of one socket. `stop` and `start` may be called twice, and after its end. */
 export interface Valve {

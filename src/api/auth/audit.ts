@@ -6,23 +6,23 @@
  * field is chosen here, and no request is copied.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { formatLeaseId } from '../../base/lease-id.js';
-import { toHex } from '../../base/text/hex.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { OperatorRequest } from '../../proto/client/operator-methods.js';
-import type { Outcome } from '../../replica/api.js';
+import type { Clock } from '../../base/clock.ts';
+import { formatLeaseId } from '../../base/lease-id.ts';
+import { toHex } from '../../base/text/hex.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import { KeyedTokenBucket } from '../../base/token-bucket.ts';
+import type { OperatorRequest } from '../../proto/client/operator-methods.ts';
+import type { Outcome } from '../../replica/api.ts';
 import type {
   Access,
   AuthChange,
   Caller,
   NameRange,
   Need,
-} from '../../state/commands/auth-commands.js';
-import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.js';
-import type { Command, Reply } from '../../state/commands/commands.js';
-import type { LoginOptions } from './logins.js';
+} from '../../state/commands/auth-commands.ts';
+import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.ts';
+import type { Command, Reply } from '../../state/commands/commands.ts';
+import type { LoginOptions } from './logins.ts';
 
 /** The rate at which rejected requests get a line in the audit log. Anyone can cause rejections, so
  * they must not fill the disk, or crowd out the changes. */

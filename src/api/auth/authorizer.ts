@@ -10,21 +10,21 @@
  * Source: docs/adr/0028.
  */
 
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { StoreClosedError } from '../../base/store.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { ClientPath } from '../../proto/client/client-path.js';
-import type { OperatorMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
-import type { OperatorAnswer, ReplicaApi } from '../../replica/api.js';
-import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.js';
-import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.js';
-import type { LocalState } from '../common/local-state.js';
-import type { ServerSession } from '../common/server-session.js';
-import type { Audit } from './audit.js';
-import { type LoginOptions, Logins, type LoginsDeps } from './logins.js';
-import { UserLimits } from './user-limits.js';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { StoreClosedError } from '../../base/store.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { ClientPath } from '../../proto/client/client-path.ts';
+import type { OperatorMethod, OperatorRequest } from '../../proto/client/operator-methods.ts';
+import type { OperatorAnswer, ReplicaApi } from '../../replica/api.ts';
+import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.ts';
+import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.ts';
+import type { LocalState } from '../common/local-state.ts';
+import type { ServerSession } from '../common/server-session.ts';
+import type { Audit } from './audit.ts';
+import { type LoginOptions, Logins, type LoginsDeps } from './logins.ts';
+import { UserLimits } from './user-limits.ts';
 
 /** When the server holds this many sessions for the writes of users, the idle sessions are
  * dropped. */

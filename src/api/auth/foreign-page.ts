@@ -5,7 +5,7 @@
  * (DNS rebinding).
  */
 
-import { hostOf } from '../../base/encoding/addresses.js';
+import { hostOf } from '../../base/encoding/addresses.ts';
 
 /** The headers of a request that show where it comes from. */
 interface Source {

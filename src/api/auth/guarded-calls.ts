@@ -9,18 +9,18 @@
  * new call fails, and a stream of responses pauses.
  */
 
-import { assert } from '../../base/assert.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { withPriority } from '../../proto/client/priority.js';
-import { catchFailure, type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
-import { EncodeError, type MessageType } from '../../proto/protobuf.js';
+import { assert } from '../../base/assert.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { withPriority } from '../../proto/client/priority.ts';
+import { catchFailure, type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
+import { EncodeError, type MessageType } from '../../proto/protobuf.ts';
 import {
   type AuthState,
   type Caller,
   mainRangeOf,
   type Need,
-} from '../../state/commands/auth-commands.js';
-import { type Account, smallMessageBytes } from '../admission/client-memory.js';
+} from '../../state/commands/auth-commands.ts';
+import { type Account, smallMessageBytes } from '../admission/client-memory.ts';
 import type {
   Call,
   ClientPath,
@@ -32,7 +32,7 @@ import type {
   Service,
   ServiceDefinition,
   UnaryMethod,
-} from '../grpc/methods.js';
+} from '../grpc/methods.ts';
 import {
   type Admission,
   type Authorizer,
@@ -40,8 +40,8 @@ import {
   type Protocol,
   type Resume,
   type Writer,
-} from './authorizer.js';
-import type { OpenWatches } from './user-limits.js';
+} from './authorizer.ts';
+import type { OpenWatches } from './user-limits.ts';
 
 /** Returns the permissions that a request needs. May throw GrpcFailure. */
 type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Need;

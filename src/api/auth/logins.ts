@@ -10,12 +10,12 @@
  * allows that.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { ClientPath } from '../../proto/client/client-path.js';
-import type { Outcome, ReplicaApi } from '../../replica/api.js';
-import type { Caller } from '../../state/commands/auth-commands.js';
-import type { LocalState } from '../common/local-state.js';
+import type { Clock } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { ClientPath } from '../../proto/client/client-path.ts';
+import type { Outcome, ReplicaApi } from '../../replica/api.ts';
+import type { Caller } from '../../state/commands/auth-commands.ts';
+import type { LocalState } from '../common/local-state.ts';
 
 /** The most tokens whose last use a server remembers. A forgotten token is only accepted until the
  * expiry time that it contains. */

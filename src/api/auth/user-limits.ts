@@ -7,11 +7,11 @@
  * client would lose its locks.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import type { Caller, Limits } from '../../state/commands/auth-commands.js';
+import type { Clock } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { KeyedTokenBucket } from '../../base/token-bucket.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import type { Caller, Limits } from '../../state/commands/auth-commands.ts';
 
 /** The operations that the rate limit does not count, by their names in the protocols. An error for
  * `Watch` would end all watches on an etcd stream, so only the limit of open watches applies to

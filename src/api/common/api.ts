@@ -2,21 +2,21 @@
  * The interface between the front end for gRPC and JSON, and the APIs that it serves.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Clock } from '../../base/clock.js';
-import type { KeyResult } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import { heldBackAlarm } from '../../proto/client/cluster-advice.js';
-import { statusForRemote } from '../../proto/client/remote-view.js';
-import type { GrpcError } from '../../proto/grpc/grpc-status.js';
-import type { Outcome, ReplicaApi } from '../../replica/api.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { Authorizer } from '../auth/authorizer.js';
-import type { Call, ClientPath, Service } from '../grpc/methods.js';
-import type { LocalState } from './local-state.js';
-import type { ServerSession } from './server-session.js';
+import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { KeyResult } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import { heldBackAlarm } from '../../proto/client/cluster-advice.ts';
+import { statusForRemote } from '../../proto/client/remote-view.ts';
+import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
+import type { Outcome, ReplicaApi } from '../../replica/api.ts';
+import type { Reply } from '../../state/commands/commands.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import type { Call, ClientPath, Service } from '../grpc/methods.ts';
+import type { LocalState } from './local-state.ts';
+import type { ServerSession } from './server-session.ts';
 
 /** The objects that a client API (etcd's or Quorate's own) uses to serve requests. A backend lasts
  * as long as its replica, the server's copy of the replicated state. */

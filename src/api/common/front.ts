@@ -4,8 +4,8 @@
  * eviction.
  */
 
-import type { UsageSource } from '../../base/metrics/usage.js';
-import type { ReplicaApi } from '../../replica/api.js';
+import type { UsageSource } from '../../base/metrics/usage.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
 
 /** A front end: the part of a server that serves one protocol to clients. */
 export interface Front extends Partial<UsageSource> {

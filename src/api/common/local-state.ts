@@ -7,11 +7,11 @@
  * also before a restart.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import { noKeys } from '../../state/commands/built-commands.js';
-import type { ServerSession } from './server-session.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import { noKeys } from '../../state/commands/built-commands.ts';
+import type { ServerSession } from './server-session.ts';
 
 /** The pause before the next try after a linearizable read for catching up has failed,
  * milliseconds. */

@@ -9,15 +9,15 @@
  * says so.
  */
 
-import type { KeyRange, KeyResult } from '../../base/data.js';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { ClientWatches, KeysRead, Outcome, WatchListener } from '../../replica/api.js';
-import { conditional, noKeys, prefixEnd, wholeRange } from '../../state/commands/built-commands.js';
-import type { Claim, RangeOp } from '../../state/commands/key-commands.js';
-import { type Backend, replyOf } from './api.js';
+import type { KeyRange, KeyResult } from '../../base/data.ts';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { ClientWatches, KeysRead, Outcome, WatchListener } from '../../replica/api.ts';
+import { conditional, noKeys, prefixEnd, wholeRange } from '../../state/commands/built-commands.ts';
+import type { Claim, RangeOp } from '../../state/commands/key-commands.ts';
+import { type Backend, replyOf } from './api.ts';
 
 /** How many bytes of a key after the lock's name `shortened` keeps. The keys of real clients have
  * far fewer. */

@@ -3,14 +3,14 @@
  * oldest holder of a lock.
  */
 
-import type { KeyValue } from '../../base/data.js';
-import { readNotWanted } from '../../base/errors.js';
-import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
-import { wholeRange } from '../../state/commands/built-commands.js';
-import { compareBytes } from '../../state/commands/byte-order.js';
-import { type Call, isFull } from '../grpc/methods.js';
-import { replyOf } from './api.js';
-import { type LockQueue, shortened } from './lock-turn.js';
+import type { KeyValue } from '../../base/data.ts';
+import { readNotWanted } from '../../base/errors.ts';
+import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../replica/api.ts';
+import { wholeRange } from '../../state/commands/built-commands.ts';
+import { compareBytes } from '../../state/commands/byte-order.ts';
+import { type Call, isFull } from '../grpc/methods.ts';
+import { replyOf } from './api.ts';
+import { type LockQueue, shortened } from './lock-turn.ts';
 
 /** While this many bytes wait to be sent to an observer of an election, no further leader is read
  * for it. */

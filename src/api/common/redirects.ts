@@ -13,12 +13,12 @@
  * Also tells clients when their choice of a server may be outdated, so that they need not poll.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.js';
-import type { ReplicaApi } from '../../replica/api.js';
+import type { Clock } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
 
 /** How often the cluster's status is checked for reasons to redirect clients, milliseconds. */
 const statusCheckMillis = 1000;

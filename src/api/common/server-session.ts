@@ -7,18 +7,18 @@
  * their calls. A write that may have been applied fails only with TIMEOUT.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import { NumberedWrite, SessionSender } from '../../base/sessions/session-sender.js';
-import type { SessionTag } from '../../base/sessions/session-tag.js';
-import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
-import type { Caller } from '../../state/commands/auth-commands.js';
-import { noKeys, type UntaggedCommand, withTag } from '../../state/commands/built-commands.js';
-import { encodeCommand, retag } from '../../state/commands/command-codec.js';
-import type { Command, Reply } from '../../state/commands/commands.js';
-import type { ClientMemory } from '../admission/client-memory.js';
+import type { Clock } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import { NumberedWrite, SessionSender } from '../../base/sessions/session-sender.ts';
+import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.ts';
+import type { Caller } from '../../state/commands/auth-commands.ts';
+import { noKeys, type UntaggedCommand, withTag } from '../../state/commands/built-commands.ts';
+import { encodeCommand, retag } from '../../state/commands/command-codec.ts';
+import type { Command, Reply } from '../../state/commands/commands.ts';
+import type { ClientMemory } from '../admission/client-memory.ts';
 
 /** How long a write is repeated before it fails, milliseconds. etcd gives up after the same
  * time. */

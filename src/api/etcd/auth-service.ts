@@ -2,12 +2,12 @@
  * etcd's Auth service. Invariant: no password enters the log, only its hash.
  */
 
-import { passwordBytesMax } from '../../base/limits.js';
-import { utf8Length } from '../../base/text/utf8.js';
-import type { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.js';
-import type { HeaderOnly, ResponseHeader } from '../../proto/generated/etcdserverpb/kv.js';
-import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
+import { passwordBytesMax } from '../../base/limits.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
+import type { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.ts';
+import type { HeaderOnly, ResponseHeader } from '../../proto/generated/etcdserverpb/kv.ts';
+import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
+import type { Writable } from '../../proto/protobuf.ts';
 import {
   type AuthChange,
   type AuthError,
@@ -15,14 +15,14 @@ import {
   forKeys,
   isPasswordHash,
   root,
-} from '../../state/commands/auth-commands.js';
-import type { Handler, Handlers, Rule } from '../auth/guarded-calls.js';
-import type { LoginResult } from '../auth/logins.js';
-import { replyOf } from '../common/api.js';
-import { type Call, whileOpen } from '../grpc/methods.js';
-import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcd } from './etcd-errors.js';
-import { etcdPermission, permittedRange, storedPermission } from './permissions.js';
+} from '../../state/commands/auth-commands.ts';
+import type { Handler, Handlers, Rule } from '../auth/guarded-calls.ts';
+import type { LoginResult } from '../auth/logins.ts';
+import { replyOf } from '../common/api.ts';
+import { type Call, whileOpen } from '../grpc/methods.ts';
+import { type EtcdContext, orFail } from './etcd-context.ts';
+import { etcd } from './etcd-errors.ts';
+import { etcdPermission, permittedRange, storedPermission } from './permissions.ts';
 
 const { failedPrecondition, invalidArgument, unknown } = statusCode;
 

@@ -9,26 +9,26 @@ import {
   isLoopbackHost,
   isWildcardHost,
   portOf,
-} from '../../base/encoding/addresses.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { utf8Length } from '../../base/text/utf8.js';
-import type { MemberStatus } from '../../proto/client/client-messages.js';
-import { memberReference } from '../../proto/client/member-reference.js';
+} from '../../base/encoding/addresses.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
+import type { MemberStatus } from '../../proto/client/client-messages.ts';
+import { memberReference } from '../../proto/client/member-reference.ts';
 import type {
   ClusterDefinition,
   Member,
   MemberListResponse,
-} from '../../proto/generated/etcdserverpb/cluster.js';
-import { type GrpcError, GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
-import { toChangeMembers } from '../../state/commands/auth-commands.js';
-import { type Listing, listingLimits } from '../../state/commands/cluster-commands.js';
-import { type Handlers, principalOf } from '../auth/guarded-calls.js';
-import { statusFor } from '../common/api.js';
-import type { Call, ClientPath } from '../grpc/methods.js';
-import type { EtcdContext } from './etcd-context.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
-import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.js';
+} from '../../proto/generated/etcdserverpb/cluster.ts';
+import { type GrpcError, GrpcFailure } from '../../proto/grpc/grpc-status.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import { toChangeMembers } from '../../state/commands/auth-commands.ts';
+import { type Listing, listingLimits } from '../../state/commands/cluster-commands.ts';
+import { type Handlers, principalOf } from '../auth/guarded-calls.ts';
+import { statusFor } from '../common/api.ts';
+import type { Call, ClientPath } from '../grpc/methods.ts';
+import type { EtcdContext } from './etcd-context.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
+import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.ts';
 
 type ListCall = Call<MemberListResponse>;
 

@@ -4,28 +4,28 @@
  * `v3_server.go` and `v3rpc/maintenance.go`.
  */
 
-import { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.js';
+import { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.ts';
 import {
   ClusterDefinition,
   MaintenanceDefinition,
-} from '../../proto/generated/etcdserverpb/cluster.js';
-import { KVDefinition, WatchDefinition } from '../../proto/generated/etcdserverpb/kv.js';
-import { LeaseDefinition } from '../../proto/generated/etcdserverpb/lease.js';
-import { ElectionDefinition } from '../../proto/generated/v3electionpb/election.js';
-import { LockDefinition } from '../../proto/generated/v3lockpb/lock.js';
-import { serviceOf } from '../auth/guarded-calls.js';
-import type { Api, Backend } from '../common/api.js';
-import { authService } from './auth-service.js';
-import { clusterService } from './cluster-service.js';
-import { EtcdContext, type EtcdOptions } from './etcd-context.js';
-import { etcdError } from './etcd-errors.js';
-import { etcdPages } from './etcd-pages.js';
-import { kvService } from './kv-service.js';
-import { leaseService } from './lease-service.js';
-import { electionService, lockService } from './lock-service.js';
-import { LongRanges } from './long-ranges.js';
-import { maintenanceService } from './maintenance-service.js';
-import { watchService } from './watch-service.js';
+} from '../../proto/generated/etcdserverpb/cluster.ts';
+import { KVDefinition, WatchDefinition } from '../../proto/generated/etcdserverpb/kv.ts';
+import { LeaseDefinition } from '../../proto/generated/etcdserverpb/lease.ts';
+import { ElectionDefinition } from '../../proto/generated/v3electionpb/election.ts';
+import { LockDefinition } from '../../proto/generated/v3lockpb/lock.ts';
+import { serviceOf } from '../auth/guarded-calls.ts';
+import type { Api, Backend } from '../common/api.ts';
+import { authService } from './auth-service.ts';
+import { clusterService } from './cluster-service.ts';
+import { EtcdContext, type EtcdOptions } from './etcd-context.ts';
+import { etcdError } from './etcd-errors.ts';
+import { etcdPages } from './etcd-pages.ts';
+import { kvService } from './kv-service.ts';
+import { leaseService } from './lease-service.ts';
+import { electionService, lockService } from './lock-service.ts';
+import { LongRanges } from './long-ranges.ts';
+import { maintenanceService } from './maintenance-service.ts';
+import { watchService } from './watch-service.ts';
 
 /** The gRPC method behind each HTTP path of etcd's JSON gateway. The paths omit a prefix such as
  * `/v3/`. Source: etcd's file `rpc.proto`. */

@@ -3,24 +3,24 @@
  * commands.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { StoreError } from '../../base/store.js';
-import type { ResponseHeader } from '../../proto/generated/etcdserverpb/kv.js';
-import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
-import type { ReplicaApi, StateView } from '../../replica/api.js';
-import type { UntaggedCommand } from '../../state/commands/built-commands.js';
-import type { Listings } from '../../state/commands/cluster-commands.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { Authorizer } from '../auth/authorizer.js';
-import { sessionOf } from '../auth/guarded-calls.js';
-import { type Backend, orFailWith } from '../common/api.js';
-import type { LocalState } from '../common/local-state.js';
-import type { ServerSession } from '../common/server-session.js';
-import type { Call } from '../grpc/methods.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
-import { idOf, listedMembers } from './listed-members.js';
+import type { Clock } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { StoreError } from '../../base/store.ts';
+import type { ResponseHeader } from '../../proto/generated/etcdserverpb/kv.ts';
+import { GrpcFailure } from '../../proto/grpc/grpc-status.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import type { ReplicaApi, StateView } from '../../replica/api.ts';
+import type { UntaggedCommand } from '../../state/commands/built-commands.ts';
+import type { Listings } from '../../state/commands/cluster-commands.ts';
+import type { Reply } from '../../state/commands/commands.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import { sessionOf } from '../auth/guarded-calls.ts';
+import { type Backend, orFailWith } from '../common/api.ts';
+import type { LocalState } from '../common/local-state.ts';
+import type { ServerSession } from '../common/server-session.ts';
+import type { Call } from '../grpc/methods.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
+import { idOf, listedMembers } from './listed-members.ts';
 
 /** Long work on a frozen state, divided into short steps so that the caller can pause between them.
  * A step without a result yields null. The first step freezes the state. */

@@ -3,9 +3,9 @@
  * file `rpctypes/error.go`.
  */
 
-import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
-import { inCleartext } from '../auth/logins.js';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
+import { inCleartext } from '../auth/logins.ts';
 
 const { invalidArgument, failedPrecondition, notFound, outOfRange, resourceExhausted } = statusCode;
 const { unavailable, unimplemented, unknown } = statusCode;

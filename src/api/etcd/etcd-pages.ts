@@ -2,10 +2,10 @@
  * etcd's pages for its version and for health checks. Source: its file `etcdhttp/health.go`.
  */
 
-import { type Page, whyNotServing } from '../common/api.js';
-import type { EtcdContext } from './etcd-context.js';
-import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
-import { alarmsOf } from './maintenance-service.js';
+import { type Page, whyNotServing } from '../common/api.ts';
+import type { EtcdContext } from './etcd-context.ts';
+import { etcdMinorVersion, etcdVersion } from './etcd-version.ts';
+import { alarmsOf } from './maintenance-service.ts';
 
 type Pages = Record<string, (query: URLSearchParams) => Page>;
 

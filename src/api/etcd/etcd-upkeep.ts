@@ -6,17 +6,17 @@
  * Invariant: an automatic compaction leaves at least the history that the settings ask for.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { portOf } from '../../base/encoding/addresses.js';
-import { keyHistorySetting } from '../../base/limits.js';
-import { parseDuration } from '../../base/text/units.js';
-import type { ReplicaApi, StateView } from '../../replica/api.js';
-import { type Listings, listingLimits } from '../../state/commands/cluster-commands.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { Command } from '../../state/commands/commands.js';
-import type { EtcdOptions } from './etcd-context.js';
-import { listedMembers } from './listed-members.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { portOf } from '../../base/encoding/addresses.ts';
+import { keyHistorySetting } from '../../base/limits.ts';
+import { parseDuration } from '../../base/text/units.ts';
+import type { ReplicaApi, StateView } from '../../replica/api.ts';
+import { type Listings, listingLimits } from '../../state/commands/cluster-commands.ts';
+import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { Command } from '../../state/commands/commands.ts';
+import type { EtcdOptions } from './etcd-context.ts';
+import { listedMembers } from './listed-members.ts';
 
 /** The time between two checks for pending tasks, milliseconds: until this server's URLs are stored
  * in etcd's member list (`unlisted`), and afterwards (`listed`). */

@@ -2,7 +2,7 @@
  * Translates requests and responses of etcd's KV service to operations of the store, and back.
  */
 
-import { assert } from '../../base/assert.js';
+import { assert } from '../../base/assert.ts';
 import type {
   DeleteRangeResult,
   KeyRange,
@@ -12,9 +12,9 @@ import type {
   SortTarget,
   KeyValue as StoredKey,
   TxnResult,
-} from '../../base/data.js';
-import { leaseIdOf64 } from '../../base/lease-id.js';
-import { counterMax } from '../../base/limits.js';
+} from '../../base/data.ts';
+import { leaseIdOf64 } from '../../base/lease-id.ts';
+import { counterMax } from '../../base/limits.ts';
 import type {
   Compare,
   DeleteRangeResponse as Deleted,
@@ -29,10 +29,10 @@ import type {
   ResponseOp,
   TxnRequest,
   TxnResponse,
-} from '../../proto/generated/etcdserverpb/kv.js';
-import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import { type Writable, withEncoded } from '../../proto/protobuf.js';
-import { compareBytes } from '../../state/commands/byte-order.js';
+} from '../../proto/generated/etcdserverpb/kv.ts';
+import { GrpcFailure } from '../../proto/grpc/grpc-status.ts';
+import { type Writable, withEncoded } from '../../proto/protobuf.ts';
+import { compareBytes } from '../../state/commands/byte-order.ts';
 import type {
   Compare as CompareOp,
   DeleteRangeOp,
@@ -41,8 +41,8 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../state/commands/key-commands.js';
-import { etcdErrors } from './etcd-errors.js';
+} from '../../state/commands/key-commands.ts';
+import { etcdErrors } from './etcd-errors.ts';
 
 /** The range end that means "up to the last key" in Quorate's store. etcd's requests use one zero
  * byte instead. */

@@ -2,28 +2,28 @@
  * etcd's KV service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
  */
 
-import type { TxnResult } from '../../base/data.js';
+import type { TxnResult } from '../../base/data.ts';
 import {
   type KVDefinition,
   RangeResponse,
   type TxnRequest,
-} from '../../proto/generated/etcdserverpb/kv.js';
-import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import { encode } from '../../proto/protobuf.js';
-import type { KeysRead } from '../../replica/api.js';
-import { action, toWrite } from '../../state/commands/auth-commands.js';
-import { needOf } from '../../state/commands/built-commands.js';
+} from '../../proto/generated/etcdserverpb/kv.ts';
+import { GrpcFailure } from '../../proto/grpc/grpc-status.ts';
+import { encode } from '../../proto/protobuf.ts';
+import type { KeysRead } from '../../replica/api.ts';
+import { action, toWrite } from '../../state/commands/auth-commands.ts';
+import { needOf } from '../../state/commands/built-commands.ts';
 import {
   encodedAs,
   isReadOnly,
   type KeyOp,
   type RangeOp,
-} from '../../state/commands/key-commands.js';
-import type { Handlers } from '../auth/guarded-calls.js';
-import { replyOf } from '../common/api.js';
-import { whileOpen } from '../grpc/methods.js';
-import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcdErrors } from './etcd-errors.js';
+} from '../../state/commands/key-commands.ts';
+import type { Handlers } from '../auth/guarded-calls.ts';
+import { replyOf } from '../common/api.ts';
+import { whileOpen } from '../grpc/methods.ts';
+import { type EtcdContext, orFail } from './etcd-context.ts';
+import { etcdErrors } from './etcd-errors.ts';
 import {
   counter,
   deleteRangeOp,
@@ -37,9 +37,9 @@ import {
   requestBytes,
   txnOp,
   txnResponse,
-} from './key-requests.js';
-import type { LongRanges } from './long-ranges.js';
-import { isCutShort, WholeRanges } from './whole-ranges.js';
+} from './key-requests.ts';
+import type { LongRanges } from './long-ranges.ts';
+import { isCutShort, WholeRanges } from './whole-ranges.ts';
 
 type KV = Handlers<KVDefinition>;
 

@@ -2,30 +2,30 @@
  * etcd's Lease service. etcd's times are in seconds, and Quorate's in milliseconds.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import { leaseTtlMillisMax } from '../../base/limits.js';
-import { textBytes } from '../../base/text/byte-text.js';
-import type { LeaseStatus } from '../../proto/client/client-messages.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
+import { leaseTtlMillisMax } from '../../base/limits.ts';
+import { textBytes } from '../../base/text/byte-text.ts';
+import type { LeaseStatus } from '../../proto/client/client-messages.ts';
 import {
   type LeaseDefinition,
   type LeaseKeepAliveResponse,
   type LeaseRequest,
   LeaseTimeToLiveResponse,
-} from '../../proto/generated/etcdserverpb/lease.js';
-import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import { encode } from '../../proto/protobuf.js';
-import type { Outcome } from '../../replica/api.js';
-import { type Need, toUseLease } from '../../state/commands/auth-commands.js';
-import { keyAfter, wholeRange } from '../../state/commands/built-commands.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { RangeOp } from '../../state/commands/key-commands.js';
-import type { Handlers } from '../auth/guarded-calls.js';
-import { replyOf } from '../common/api.js';
-import { type Call, type MessageReceiver, noMemory, whileOpen } from '../grpc/methods.js';
-import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
-import type { LongRanges } from './long-ranges.js';
+} from '../../proto/generated/etcdserverpb/lease.ts';
+import { GrpcFailure } from '../../proto/grpc/grpc-status.ts';
+import { encode } from '../../proto/protobuf.ts';
+import type { Outcome } from '../../replica/api.ts';
+import { type Need, toUseLease } from '../../state/commands/auth-commands.ts';
+import { keyAfter, wholeRange } from '../../state/commands/built-commands.ts';
+import type { Reply } from '../../state/commands/commands.ts';
+import type { RangeOp } from '../../state/commands/key-commands.ts';
+import type { Handlers } from '../auth/guarded-calls.ts';
+import { replyOf } from '../common/api.ts';
+import { type Call, type MessageReceiver, noMemory, whileOpen } from '../grpc/methods.ts';
+import { type EtcdContext, orFail } from './etcd-context.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
+import type { LongRanges } from './long-ranges.ts';
 
 /**
  * The shortest time to live of a lease, seconds. etcd has this minimum with its default settings.

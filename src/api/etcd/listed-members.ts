@@ -5,10 +5,10 @@
  * id (docs/adr/0025).
  */
 
-import { formatAddress, parseAddress } from '../../base/encoding/addresses.js';
-import type { MemberStatus } from '../../proto/client/client-messages.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import type { Listing } from '../../state/commands/cluster-commands.js';
+import { formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import type { MemberStatus } from '../../proto/client/client-messages.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import type { Listing } from '../../state/commands/cluster-commands.ts';
 
 /** A member and its listing: the id and the URLs under which etcd's clients see the member. */
 export interface ListedMember {

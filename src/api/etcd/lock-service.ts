@@ -6,31 +6,31 @@
  * same queue. Source: its files `mutex.go`, `election.go` and `key.go`.
  */
 
-import type { Timer } from '../../base/clock.js';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { errorTable } from '../../base/errors.js';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
+import type { Timer } from '../../base/clock.ts';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { errorTable } from '../../base/errors.ts';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
 import type {
   ElectionDefinition,
   LeaderKey,
   LeaderRequest,
   ResignRequest,
-} from '../../proto/generated/v3electionpb/election.js';
-import type { LockDefinition, LockRequest } from '../../proto/generated/v3lockpb/lock.js';
-import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
-import { type Need, toRead, toWrite } from '../../state/commands/auth-commands.js';
-import { fenced, type UntaggedCommand } from '../../state/commands/built-commands.js';
-import type { Reply } from '../../state/commands/commands.js';
-import { checkWhileWaiting, type Handlers } from '../auth/guarded-calls.js';
-import { replyOf } from '../common/api.js';
-import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../common/lock-turn.js';
-import { type Leader, observeLeader, readLeader } from '../common/queue-leader.js';
-import type { Call } from '../grpc/methods.js';
-import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
-import { keyValue } from './key-requests.js';
+} from '../../proto/generated/v3electionpb/election.ts';
+import type { LockDefinition, LockRequest } from '../../proto/generated/v3lockpb/lock.ts';
+import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import { type Need, toRead, toWrite } from '../../state/commands/auth-commands.ts';
+import { fenced, type UntaggedCommand } from '../../state/commands/built-commands.ts';
+import type { Reply } from '../../state/commands/commands.ts';
+import { checkWhileWaiting, type Handlers } from '../auth/guarded-calls.ts';
+import { replyOf } from '../common/api.ts';
+import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../common/lock-turn.ts';
+import { type Leader, observeLeader, readLeader } from '../common/queue-leader.ts';
+import type { Call } from '../grpc/methods.ts';
+import { type EtcdContext, orFail } from './etcd-context.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
+import { keyValue } from './key-requests.ts';
 
 /** The time to live of the lease that the server grants if a Lock or Campaign request names no
  * lease, milliseconds. */

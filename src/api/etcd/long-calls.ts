@@ -5,12 +5,12 @@
  * Invariant: each frozen state is released, also if the client leaves or stops reading.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
-import { Lane } from '../../base/scheduler.js';
-import { type Call, isFull } from '../grpc/methods.js';
-import type { Steps } from './etcd-context.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { Lane } from '../../base/scheduler.ts';
+import { type Call, isFull } from '../grpc/methods.ts';
+import type { Steps } from './etcd-context.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
 
 /** The maximum number of calls that read the whole state at one time. Each call keeps a frozen
  * state in memory. */

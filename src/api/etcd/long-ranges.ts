@@ -9,21 +9,21 @@
  * begin at once, they exceed the memory limit for clients by at most one page.
  */
 
-import type { Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import type { RangeResult } from '../../base/data.js';
-import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
-import { Semaphore } from '../../base/semaphore.js';
-import { mebibyte } from '../../base/text/units.js';
-import { RangeResponse, type RangeStreamResponse } from '../../proto/generated/etcdserverpb/kv.js';
-import { embedded, encode, type Writable, withEncoded } from '../../proto/protobuf.js';
-import { restOf } from '../../state/commands/built-commands.js';
-import type { RangeOp } from '../../state/commands/key-commands.js';
-import { replyOf } from '../common/api.js';
-import type { Call } from '../grpc/methods.js';
-import type { EtcdContext } from './etcd-context.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
-import { keysResponse } from './key-requests.js';
+import type { Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import type { RangeResult } from '../../base/data.ts';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.ts';
+import { Semaphore } from '../../base/semaphore.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { RangeResponse, type RangeStreamResponse } from '../../proto/generated/etcdserverpb/kv.ts';
+import { embedded, encode, type Writable, withEncoded } from '../../proto/protobuf.ts';
+import { restOf } from '../../state/commands/built-commands.ts';
+import type { RangeOp } from '../../state/commands/key-commands.ts';
+import { replyOf } from '../common/api.ts';
+import type { Call } from '../grpc/methods.ts';
+import type { EtcdContext } from './etcd-context.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
+import { keysResponse } from './key-requests.ts';
 
 /** Describes how a long response is built from the keys of a range. */
 export interface ResponseOfKeys<Response> {

@@ -3,7 +3,7 @@
  * Downgrade.
  */
 
-import { memberReference } from '../../proto/client/member-reference.js';
+import { memberReference } from '../../proto/client/member-reference.ts';
 import type {
   AlarmRequest,
   AlarmResponse,
@@ -11,26 +11,26 @@ import type {
   MaintenanceDefinition,
   SnapshotResponse,
   StatusResponse,
-} from '../../proto/generated/etcdserverpb/cluster.js';
-import { GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
+} from '../../proto/generated/etcdserverpb/cluster.ts';
+import { GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
+import type { Writable } from '../../proto/protobuf.ts';
 import {
   action,
   type Need,
   toChangeMembers,
   toRead,
   toWrite,
-} from '../../state/commands/auth-commands.js';
-import type { Alarm } from '../../state/commands/cluster-commands.js';
-import { type Handlers, principalOf } from '../auth/guarded-calls.js';
-import { replyOf } from '../common/api.js';
-import type { Call } from '../grpc/methods.js';
-import { isLearner, memberWith } from './cluster-service.js';
-import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcdErrors } from './etcd-errors.js';
-import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
-import { listedMembers } from './listed-members.js';
-import { LongCalls } from './long-calls.js';
+} from '../../state/commands/auth-commands.ts';
+import type { Alarm } from '../../state/commands/cluster-commands.ts';
+import { type Handlers, principalOf } from '../auth/guarded-calls.ts';
+import { replyOf } from '../common/api.ts';
+import type { Call } from '../grpc/methods.ts';
+import { isLearner, memberWith } from './cluster-service.ts';
+import { type EtcdContext, orFail } from './etcd-context.ts';
+import { etcdErrors } from './etcd-errors.ts';
+import { etcdMinorVersion, etcdVersion } from './etcd-version.ts';
+import { listedMembers } from './listed-members.ts';
+import { LongCalls } from './long-calls.ts';
 
 /** The types of alarms, indexed by their numbers in etcd's protocol. */
 const alarmTypes = [undefined, 'NOSPACE', 'CORRUPT'] as const;

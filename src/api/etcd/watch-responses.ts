@@ -8,11 +8,11 @@
  * etcd's file `client/v3/watch.go`.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { TurnBatcher } from '../../base/turn-batcher.js';
-import type { Event, WatchResponse } from '../../proto/generated/etcdserverpb/kv.js';
-import type { Writable } from '../../proto/protobuf.js';
-import type { Call } from '../grpc/methods.js';
+import type { Clock } from '../../base/clock.ts';
+import { TurnBatcher } from '../../base/turn-batcher.ts';
+import type { Event, WatchResponse } from '../../proto/generated/etcdserverpb/kv.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import type { Call } from '../grpc/methods.ts';
 
 type Response = Writable<WatchResponse>;
 

@@ -8,28 +8,28 @@
  * `v3rpc/watch.go`.
  */
 
-import type { Timer } from '../../base/clock.js';
-import type { KeyRange } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { WatchRow } from '../../proto/client/client-messages.js';
-import { watchedBytes } from '../../proto/client/client-messages.js';
+import type { Timer } from '../../base/clock.ts';
+import type { KeyRange } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { WatchRow } from '../../proto/client/client-messages.ts';
+import { watchedBytes } from '../../proto/client/client-messages.ts';
 import {
   type Event,
   type WatchCreateRequest,
   type WatchDefinition,
   type WatchRequest,
   WatchResponse,
-} from '../../proto/generated/etcdserverpb/kv.js';
-import type { GrpcError } from '../../proto/grpc/grpc-status.js';
-import { encode, type Writable, withEncoded } from '../../proto/protobuf.js';
-import type { ClientWatches, WatchListener } from '../../replica/api.js';
-import { type Need, toRead } from '../../state/commands/auth-commands.js';
-import { denialOf, type Handlers, principalOf } from '../auth/guarded-calls.js';
-import { type Call, isFull, type MessageReceiver } from '../grpc/methods.js';
-import type { EtcdContext } from './etcd-context.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
-import { counter, keyRange, keyValue } from './key-requests.js';
-import { WatchResponses } from './watch-responses.js';
+} from '../../proto/generated/etcdserverpb/kv.ts';
+import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
+import { encode, type Writable, withEncoded } from '../../proto/protobuf.ts';
+import type { ClientWatches, WatchListener } from '../../replica/api.ts';
+import { type Need, toRead } from '../../state/commands/auth-commands.ts';
+import { denialOf, type Handlers, principalOf } from '../auth/guarded-calls.ts';
+import { type Call, isFull, type MessageReceiver } from '../grpc/methods.ts';
+import type { EtcdContext } from './etcd-context.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
+import { counter, keyRange, keyValue } from './key-requests.ts';
+import { WatchResponses } from './watch-responses.ts';
 
 type Change = {
   -readonly [K in keyof Writable<Event>]: Writable<Event>[K];

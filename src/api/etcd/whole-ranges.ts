@@ -7,22 +7,22 @@
  * others.
  */
 
-import type { KeyResult } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { keyAnswerBytesMax } from '../../base/limits.js';
-import { Semaphore } from '../../base/semaphore.js';
-import type { KeysRead, Outcome } from '../../replica/api.js';
-import { keyCountOf } from '../../state/commands/built-commands.js';
+import type { KeyResult } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { keyAnswerBytesMax } from '../../base/limits.ts';
+import { Semaphore } from '../../base/semaphore.ts';
+import type { KeysRead, Outcome } from '../../replica/api.ts';
+import { keyCountOf } from '../../state/commands/built-commands.ts';
 import {
   isReadOnly,
   type KeyOp,
   type RangeOp,
   type TxnOp,
-} from '../../state/commands/key-commands.js';
-import { replyOf } from '../common/api.js';
-import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
-import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcdError, etcdErrors } from './etcd-errors.js';
+} from '../../state/commands/key-commands.ts';
+import { replyOf } from '../common/api.ts';
+import { type Call, replyDropped, whileOpen } from '../grpc/methods.ts';
+import { type EtcdContext, orFail } from './etcd-context.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
 
 /** The maximum number of keys that are read again for one response. The response is encoded in one
  * turn of the event loop, which must be shorter than an election timeout. */

@@ -6,23 +6,23 @@
  * message is sent as headers only, because Go's client otherwise loses the status.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { queuedTooLong } from '../../base/errors.js';
-import { clientWriteBytesMax, queueShareMax } from '../../base/limits.js';
-import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import { queuedTooLong } from '../../base/errors.ts';
+import { clientWriteBytesMax, queueShareMax } from '../../base/limits.ts';
+import type { Begun, RequestMeter } from '../../base/metrics/meters.ts';
 import {
   errorName,
   type GrpcError,
   GrpcFailure,
   percentEncoded,
   statusCode,
-} from '../../proto/grpc/grpc-status.js';
-import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
-import { prefixBytes } from '../../proto/grpc/message-splitter.js';
-import { encode, encodedPartsOf, encodeOwnFields, type MessageType } from '../../proto/protobuf.js';
-import { type Account, smallMessageBytes } from '../admission/client-memory.js';
-import { MessageReader, type MessageReaderDeps } from './message-reader.js';
+} from '../../proto/grpc/grpc-status.ts';
+import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.ts';
+import { prefixBytes } from '../../proto/grpc/message-splitter.ts';
+import { encode, encodedPartsOf, encodeOwnFields, type MessageType } from '../../proto/protobuf.ts';
+import { type Account, smallMessageBytes } from '../admission/client-memory.ts';
+import { MessageReader, type MessageReaderDeps } from './message-reader.ts';
 import {
   type Call,
   type ClientPath,
@@ -32,8 +32,8 @@ import {
   noMemory,
   replyDropped,
   type UnaryMethod,
-} from './methods.js';
-import { ReplyRoom } from './reply-room.js';
+} from './methods.ts';
+import { ReplyRoom } from './reply-room.ts';
 
 /** Options that all calls of a connection share. */
 export interface GrpcOptions {

@@ -7,14 +7,14 @@
  * and its memory is reserved. All bytes that wait are counted in the account of the connection.
  */
 
-import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.js';
-import { commandBytesMax } from '../../base/limits.js';
-import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Http2Stream } from '../../proto/grpc/http2-stream.js';
-import { messageLength, prefixBytes } from '../../proto/grpc/message-splitter.js';
-import { decodedBytes, decodeRequest, ProtobufError } from '../../proto/protobuf.js';
-import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
-import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
+import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
+import type { Http2Stream } from '../../proto/grpc/http2-stream.ts';
+import { messageLength, prefixBytes } from '../../proto/grpc/message-splitter.ts';
+import { decodedBytes, decodeRequest, ProtobufError } from '../../proto/protobuf.ts';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.ts';
+import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.ts';
 
 /** `partCost` is the estimated memory of a received chunk without its bytes. Chunks below
  * `copiedBytesMax` are copied out of the socket's buffer. Both are bytes. */

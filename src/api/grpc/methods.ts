@@ -3,11 +3,11 @@
  * as JSON.
  */
 
-import type { RequestMeter } from '../../base/metrics/meters.js';
-import type { ClientPath } from '../../proto/client/client-path.js';
-import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { MessageType, Writable } from '../../proto/protobuf.js';
-import type { Account } from '../admission/client-memory.js';
+import type { RequestMeter } from '../../base/metrics/meters.ts';
+import type { ClientPath } from '../../proto/client/client-path.ts';
+import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
+import type { MessageType, Writable } from '../../proto/protobuf.ts';
+import type { Account } from '../admission/client-memory.ts';
 
 export type { ClientPath };
 

@@ -5,14 +5,14 @@
 
 import { type DescFile, toBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
-import { descriptors } from '../../proto/descriptors.js';
+import { descriptors } from '../../proto/descriptors.ts';
 import {
   ReflectionRequest,
   ReflectionResponse,
-} from '../../proto/generated/grpc/reflection/v1/reflection.js';
-import { statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
-import type { Call, MessageReceiver, Service } from './methods.js';
+} from '../../proto/generated/grpc/reflection/v1/reflection.ts';
+import { statusCode } from '../../proto/grpc/grpc-status.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import type { Call, MessageReceiver, Service } from './methods.ts';
 
 /** Both versions of the reflection service, by their full names.
  * @param names the full names of the services to describe. Their `.proto` files must import no

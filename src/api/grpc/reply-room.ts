@@ -6,9 +6,9 @@
  * repeated when that much memory is free.
  */
 
-import { catchFailure, type GrpcError } from '../../proto/grpc/grpc-status.js';
-import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
-import { replyDropped } from './methods.js';
+import { catchFailure, type GrpcError } from '../../proto/grpc/grpc-status.ts';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.ts';
+import { replyDropped } from './methods.ts';
 
 /** Finds memory for the replies of one call, in the account of its connection. */
 export class ReplyRoom {

@@ -6,7 +6,7 @@
  */
 
 import type { Socket } from 'node:net';
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/clock.ts';
 
 /** How often a held handshake checks whether it may go on, milliseconds. */
 const checkMillis = 20;

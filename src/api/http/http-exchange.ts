@@ -7,8 +7,8 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
-import { type ClientPath, noMemory } from '../grpc/methods.js';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.ts';
+import { type ClientPath, noMemory } from '../grpc/methods.ts';
 
 /** Estimated memory of a request and its response, without their bodies, bytes. */
 const requestCost = 8192;

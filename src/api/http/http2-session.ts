@@ -16,14 +16,14 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { Socket } from 'node:net';
-import type { Clock, Timer } from '../../base/clock.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
-import type { Reader, ReadTurns } from '../admission/read-turns.js';
-import { isGrpc } from '../grpc/grpc-calls.js';
-import { withRepairedAuthority } from './authority-repair.js';
-import { BodyStream, type EventGuard, lingerMillis } from './body-stream.js';
-import { hasUnsentBytes } from './socket-reads.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { KeyedTokenBucket } from '../../base/token-bucket.ts';
+import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.ts';
+import type { Reader, ReadTurns } from '../admission/read-turns.ts';
+import { isGrpc } from '../grpc/grpc-calls.ts';
+import { withRepairedAuthority } from './authority-repair.ts';
+import { BodyStream, type EventGuard, lingerMillis } from './body-stream.ts';
+import { hasUnsentBytes } from './socket-reads.ts';
 
 const options = {
   settings: {

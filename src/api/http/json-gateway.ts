@@ -7,21 +7,21 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { printable } from '../../base/text/one-line.js';
-import { descriptors } from '../../proto/descriptors.js';
-import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
-import { messageLength, prefixBytes, prefixOf } from '../../proto/grpc/message-splitter.js';
-import { ProtobufError } from '../../proto/protobuf.js';
-import { smallMessageBytes } from '../admission/client-memory.js';
-import { type HostRules, validateHost } from '../auth/foreign-page.js';
-import type { Api } from '../common/api.js';
-import { GrpcCalls, type GrpcOptions } from '../grpc/grpc-calls.js';
-import { checkLogin, isStream, type Method } from '../grpc/methods.js';
-import { ReplyRoom } from '../grpc/reply-room.js';
-import { type Exchange, whenOver } from './http-exchange.js';
-import { bytesOf, type JsonStyle, jsonOf, requestsIn } from './json-messages.js';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { descriptors } from '../../proto/descriptors.ts';
+import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
+import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.ts';
+import { messageLength, prefixBytes, prefixOf } from '../../proto/grpc/message-splitter.ts';
+import { ProtobufError } from '../../proto/protobuf.ts';
+import { smallMessageBytes } from '../admission/client-memory.ts';
+import { type HostRules, validateHost } from '../auth/foreign-page.ts';
+import type { Api } from '../common/api.ts';
+import { GrpcCalls, type GrpcOptions } from '../grpc/grpc-calls.ts';
+import { checkLogin, isStream, type Method } from '../grpc/methods.ts';
+import { ReplyRoom } from '../grpc/reply-room.ts';
+import { type Exchange, whenOver } from './http-exchange.ts';
+import { bytesOf, type JsonStyle, jsonOf, requestsIn } from './json-messages.ts';
 
 const [jsonType, textType] = ['application/json', 'text/plain; charset=utf-8'];
 

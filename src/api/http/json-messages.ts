@@ -15,8 +15,8 @@ import {
   toJson,
 } from '@bufbuild/protobuf';
 import { type ReflectMessage, reflect } from '@bufbuild/protobuf/reflect';
-import { hasMoreItems, jsonValues } from '../../base/encoding/json-text.js';
-import { ProtobufError } from '../../proto/protobuf.js';
+import { hasMoreItems, jsonValues } from '../../base/encoding/json-text.ts';
+import { ProtobufError } from '../../proto/protobuf.ts';
 
 /** The options for converting the messages of one call to and from JSON. */
 export interface JsonStyle {

@@ -6,8 +6,8 @@
  */
 
 import type { Socket } from 'node:net';
-import type { Clock } from '../../base/clock.js';
-import { Reader, type ReadTurns, type Valve } from '../admission/read-turns.js';
+import type { Clock } from '../../base/clock.ts';
+import { Reader, type ReadTurns, type Valve } from '../admission/read-turns.ts';
 
 /** How often a socket that may not be started yet is tried again, milliseconds. */
 const retryMillis = 100;

@@ -5,7 +5,7 @@
  * Source: prometheus.io, "Exposition formats".
  */
 
-import { bucketBoundsMillis, type Histogram } from '../../base/metrics/meters.js';
+import { bucketBoundsMillis, type Histogram } from '../../base/metrics/meters.ts';
 
 /** The labels of one Prometheus time series. */
 export type Labels = Readonly<Record<string, string>>;

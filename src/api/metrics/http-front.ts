@@ -12,22 +12,22 @@
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo, Server, Socket } from 'node:net';
-import { assert } from '../../base/assert.js';
-import type { Clock } from '../../base/clock.js';
-import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.js';
-import { type ErrorInfo, invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import type { Meters } from '../../base/metrics/meters.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import type { ClientPath } from '../../proto/client/client-path.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import { action, toRead } from '../../state/commands/auth-commands.js';
-import { listenAt } from '../../transport/network/listen.js';
-import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
-import { type HostRules, validateHost } from '../auth/foreign-page.js';
-import { type Page as ApiPage, statusFor } from '../common/api.js';
-import type { Front } from '../common/front.js';
-import { countShards } from './shard-counts.js';
+import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.ts';
+import { type ErrorInfo, invalidInput } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import type { ClientPath } from '../../proto/client/client-path.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import { action, toRead } from '../../state/commands/auth-commands.ts';
+import { listenAt } from '../../transport/network/listen.ts';
+import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.ts';
+import { type HostRules, validateHost } from '../auth/foreign-page.ts';
+import { type Page as ApiPage, statusFor } from '../common/api.ts';
+import type { Front } from '../common/front.ts';
+import { countShards } from './shard-counts.ts';
 
 /** The most open connections to the port for monitoring. */
 const connectionsMax = 64;
@@ -274,7 +274,7 @@ export class HttpFront implements Front {
     await new Promise<void>((later) => this.#deps.clock.afterTurn(later));
     this.#nextMetrics = null;
     // The module is loaded only now, because many servers are never asked for metrics.
-    const { metricsText, metricsType } = await import('./metrics.js');
+    const { metricsText, metricsType } = await import('./metrics.ts');
     const replica = this.#served;
     const body = await metricsText({
       shards: await countShards(replica),

@@ -3,12 +3,12 @@
  * state. Each set costs two short reads, however many shards it has.
  */
 
-import type { RangeResult } from '../../base/data.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import { parseShardKey, shardKeysOf, shardsPrefix } from '../../proto/client/shard-keys.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import { prefixEnd, wholeRange } from '../../state/commands/built-commands.js';
-import type { RangeOp } from '../../state/commands/key-commands.js';
+import type { RangeResult } from '../../base/data.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import { parseShardKey, shardKeysOf, shardsPrefix } from '../../proto/client/shard-keys.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import { prefixEnd, wholeRange } from '../../state/commands/built-commands.ts';
+import type { RangeOp } from '../../state/commands/key-commands.ts';
 
 /** The most sets of shards that are counted. A scrape must stay cheap. */
 const setsMax = 100;

@@ -3,25 +3,25 @@
  * writes, and the end of long calls at a server without a leader.
  */
 
-import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../base/limits.js';
-import { isOneLine } from '../../base/text/one-line.js';
-import { utf8Length } from '../../base/text/utf8.js';
-import type { Consistency } from '../../proto/client/client-messages.js';
-import type { Fence, QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../base/limits.ts';
+import { isOneLine } from '../../base/text/one-line.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
+import type { Consistency } from '../../proto/client/client-messages.ts';
+import type { Fence, QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.ts';
 import {
   catchFailure,
   type GrpcError,
   GrpcFailure,
   statusCode,
-} from '../../proto/grpc/grpc-status.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
-import { needOf, once, type UntaggedCommand } from '../../state/commands/built-commands.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { Claim, WriteOp } from '../../state/commands/key-commands.js';
-import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../auth/guarded-calls.js';
-import { type Backend, orFailWith } from '../common/api.js';
-import type { Call } from '../grpc/methods.js';
+} from '../../proto/grpc/grpc-status.ts';
+import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import { needOf, once, type UntaggedCommand } from '../../state/commands/built-commands.ts';
+import type { Reply } from '../../state/commands/commands.ts';
+import type { Claim, WriteOp } from '../../state/commands/key-commands.ts';
+import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../auth/guarded-calls.ts';
+import { type Backend, orFailWith } from '../common/api.ts';
+import type { Call } from '../grpc/methods.ts';
 
 /** While this many bytes wait to be sent to a client that follows or watches, nothing more is read
  * for that client. */

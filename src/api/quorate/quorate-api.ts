@@ -3,33 +3,33 @@
  * reflection. As JSON, the path of a method is its name: `GrantLease` is `/v1/grant-lease`.
  */
 
-import { frameBytesMax, recordBytesMaxDefault } from '../../base/limits.js';
+import { frameBytesMax, recordBytesMaxDefault } from '../../base/limits.ts';
 import {
   HealthDefinition,
   HealthCheckResponse_ServingStatus as health,
-} from '../../proto/generated/grpc/health/v1/health.js';
-import { QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
-import { statusCode } from '../../proto/grpc/grpc-status.js';
-import { type Handlers, serviceOf } from '../auth/guarded-calls.js';
-import { type Api, type Backend, whyNotServing } from '../common/api.js';
-import type { Service } from '../grpc/methods.js';
-import { reflectionServices } from '../grpc/reflection.js';
-import { type BatchOptions, Multiplexers, type MultiplexersDeps } from './batch/multiplexers.js';
-import { sessionMethods } from './batch/sessions.js';
-import { grpcError, type Methods, malformed } from './calls.js';
-import { type ConsoleLink, clusterMethods } from './methods/cluster-methods.js';
-import { groupMethods } from './methods/group-methods.js';
-import { keyMethods } from './methods/key-methods.js';
-import { leaseMethods } from './methods/lease-methods.js';
-import { lockMethods } from './methods/lock-methods.js';
-import { Operations } from './methods/operations.js';
-import { streamMethods } from './methods/stream-methods.js';
-import { topMethods } from './methods/top-methods.js';
-import { treeMethods } from './methods/tree-methods.js';
-import { userMethods } from './methods/user-methods.js';
-import { watchMembersMethod } from './methods/watch-members.js';
-import { watchMethod } from './methods/watch-method.js';
-import { znodeMethods } from './methods/znode-methods.js';
+} from '../../proto/generated/grpc/health/v1/health.ts';
+import { QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.ts';
+import { statusCode } from '../../proto/grpc/grpc-status.ts';
+import { type Handlers, serviceOf } from '../auth/guarded-calls.ts';
+import { type Api, type Backend, whyNotServing } from '../common/api.ts';
+import type { Service } from '../grpc/methods.ts';
+import { reflectionServices } from '../grpc/reflection.ts';
+import { type BatchOptions, Multiplexers, type MultiplexersDeps } from './batch/multiplexers.ts';
+import { sessionMethods } from './batch/sessions.ts';
+import { grpcError, type Methods, malformed } from './calls.ts';
+import { type ConsoleLink, clusterMethods } from './methods/cluster-methods.ts';
+import { groupMethods } from './methods/group-methods.ts';
+import { keyMethods } from './methods/key-methods.ts';
+import { leaseMethods } from './methods/lease-methods.ts';
+import { lockMethods } from './methods/lock-methods.ts';
+import { Operations } from './methods/operations.ts';
+import { streamMethods } from './methods/stream-methods.ts';
+import { topMethods } from './methods/top-methods.ts';
+import { treeMethods } from './methods/tree-methods.ts';
+import { userMethods } from './methods/user-methods.ts';
+import { watchMembersMethod } from './methods/watch-members.ts';
+import { watchMethod } from './methods/watch-method.ts';
+import { znodeMethods } from './methods/znode-methods.ts';
 
 const serviceName = QuorateDefinition.fullName;
 

@@ -8,23 +8,23 @@
  * password of that user.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { ZooKeeperPath } from '../../proto/client/client-path.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
 import {
   anonymous,
   type Caller,
   named,
   toRead,
   toWrite,
-} from '../../state/commands/auth-commands.js';
-import type { ZnodeRequest } from '../../state/zookeeper/znode-commands.js';
-import { needOf } from '../../state/zookeeper/znode-ops.js';
-import { configPath } from '../../state/zookeeper/znode-path.js';
-import { znodeTarget } from '../auth/audit.js';
-import { type Authorizer, Principal } from '../auth/authorizer.js';
-import type { OpenWatches } from '../auth/user-limits.js';
-import type { Proof, Read, Write } from './requests.js';
+} from '../../state/commands/auth-commands.ts';
+import type { ZnodeRequest } from '../../state/zookeeper/znode-commands.ts';
+import { needOf } from '../../state/zookeeper/znode-ops.ts';
+import { configPath } from '../../state/zookeeper/znode-path.ts';
+import { znodeTarget } from '../auth/audit.ts';
+import { type Authorizer, Principal } from '../auth/authorizer.ts';
+import type { OpenWatches } from '../auth/user-limits.ts';
+import type { Proof, Read, Write } from './requests.ts';
 
 /** The operations that a client may send before a required login. `setWatches` is among them,
  * because clients ignore its errors. */

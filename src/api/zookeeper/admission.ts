@@ -5,11 +5,11 @@
  * Invariant: a large request is read only after a login, and when its memory is reserved.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
-import type { ZooKeeperAccess } from './access.js';
-import type { JuteReader } from './jute.js';
-import { opCode } from './requests.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.ts';
+import type { ZooKeeperAccess } from './access.ts';
+import type { JuteReader } from './jute.ts';
+import { opCode } from './requests.ts';
 
 /** The largest `setWatches` request that is accepted before a login, bytes. Java's client restores
  * its watches in frames of 128 KiB and one more path. */

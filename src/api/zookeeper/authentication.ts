@@ -4,12 +4,12 @@
  * of Apache ZooKeeper; RFC 2831.
  */
 
-import { byteText, textBytes } from '../../base/text/byte-text.js';
-import { toHex } from '../../base/text/hex.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
-import { type Identity, zkError } from '../../state/zookeeper/znode-commands.js';
-import type { Principal } from '../auth/authorizer.js';
-import { opCode, type Proof, type Read, type Write } from './requests.js';
+import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import { toHex } from '../../base/text/hex.ts';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { type Identity, zkError } from '../../state/zookeeper/znode-commands.ts';
+import type { Principal } from '../auth/authorizer.ts';
+import { opCode, type Proof, type Read, type Write } from './requests.ts';
 
 /** The realm that ZooKeeper's clients expect. */
 const realm = 'zk-sasl-md5';

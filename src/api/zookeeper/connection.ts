@@ -12,32 +12,32 @@
  *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { ClientMeter } from '../../base/metrics/activity.js';
-import type { RequestMeter } from '../../base/metrics/meters.js';
-import { ViewEndedError } from '../../base/store.js';
-import type { ZooKeeperPath } from '../../proto/client/client-path.js';
-import type { Znode } from '../../state/zookeeper/znode.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { ClientMeter } from '../../base/metrics/activity.ts';
+import type { RequestMeter } from '../../base/metrics/meters.ts';
+import { ViewEndedError } from '../../base/store.ts';
+import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
+import type { Znode } from '../../state/zookeeper/znode.ts';
 import {
   type Identity,
   type ZkError,
   type ZnodeRequest,
   type ZnodeWrite,
   zkError,
-} from '../../state/zookeeper/znode-commands.js';
-import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
-import { isPassword, passwordBytes, type ZnodeView } from '../../state/zookeeper/znodes.js';
-import type { Account } from '../admission/client-memory.js';
-import type { Authorizer } from '../auth/authorizer.js';
-import { ZooKeeperAccess } from './access.js';
-import { Admission } from './admission.js';
-import { Authentication } from './authentication.js';
-import { JuteReader, type JuteWriter, WriterFull } from './jute.js';
-import { type Arrived, type Open, OpenRequests, requestCost } from './open-requests.js';
-import { type LongLists, Output } from './output.js';
-import { inReadOnlyMode } from './read-only.js';
+} from '../../state/zookeeper/znode-commands.ts';
+import type { ZnodeSession } from '../../state/zookeeper/znode-rows.ts';
+import { isPassword, passwordBytes, type ZnodeView } from '../../state/zookeeper/znodes.ts';
+import type { Account } from '../admission/client-memory.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import { ZooKeeperAccess } from './access.ts';
+import { Admission } from './admission.ts';
+import { Authentication } from './authentication.ts';
+import { JuteReader, type JuteWriter, WriterFull } from './jute.ts';
+import { type Arrived, type Open, OpenRequests, requestCost } from './open-requests.ts';
+import { type LongLists, Output } from './output.ts';
+import { inReadOnlyMode } from './read-only.ts';
 import {
   answerBytes,
   answerRead,
@@ -45,9 +45,9 @@ import {
   isLongList,
   missingBytes,
   type Reader,
-} from './reads.js';
-import { type Renewals, type Renewed, renewed } from './renewals.js';
-import { writeConnected, writePong, writeWritten } from './replies.js';
+} from './reads.ts';
+import { type Renewals, type Renewed, renewed } from './renewals.ts';
+import { writeConnected, writePong, writeWritten } from './replies.ts';
 import {
   type Connect,
   connectBytesMax,
@@ -58,15 +58,15 @@ import {
   readConnect,
   readRequest,
   type Write,
-} from './requests.js';
-import { ended, errorName, Traffic } from './traffic.js';
-import type { Watches } from './watches.js';
+} from './requests.ts';
+import { ended, errorName, Traffic } from './traffic.ts';
+import type { Watches } from './watches.ts';
 import {
   type ByteSocket,
   closeSoon,
   type ZooKeeperDeps,
   type ZooKeeperSettings,
-} from './zookeeper-ports.js';
+} from './zookeeper-ports.ts';
 
 /** The reason for closing connections when a snapshot replaces the znode tree that they use. */
 export const outdatedReason = 'this server installs a snapshot';

@@ -3,30 +3,30 @@
  * to them, runs them in time slices, and closes connections that this server can no longer serve.
  */
 
-import type { Timer } from '../../base/clock.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { RequestMeter } from '../../base/metrics/meters.js';
-import { Lane } from '../../base/scheduler.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { ZooKeeperPath } from '../../proto/client/client-path.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import { softQuotaExceeded } from '../../state/zookeeper/quotas.js';
-import type { Znode } from '../../state/zookeeper/znode.js';
-import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
-import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.js';
-import { configPath } from '../../state/zookeeper/znode-path.js';
-import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
-import type { ZnodeListener, ZnodeView } from '../../state/zookeeper/znodes.js';
-import type { Authorizer } from '../auth/authorizer.js';
-import type { ServerSession } from '../common/server-session.js';
-import { Connection, type ConnectionHost, outdatedReason } from './connection.js';
-import { configText } from './members.js';
-import { LongLists } from './output.js';
-import { Renewals } from './renewals.js';
-import type { Traffic } from './traffic.js';
-import { Watches } from './watches.js';
-import type { ByteSocket, ZooKeeperDeps, ZooKeeperSettings } from './zookeeper-ports.js';
+import type { Timer } from '../../base/clock.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { RequestMeter } from '../../base/metrics/meters.ts';
+import { Lane } from '../../base/scheduler.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import { KeyedTokenBucket } from '../../base/token-bucket.ts';
+import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import { softQuotaExceeded } from '../../state/zookeeper/quotas.ts';
+import type { Znode } from '../../state/zookeeper/znode.ts';
+import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.ts';
+import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.ts';
+import { configPath } from '../../state/zookeeper/znode-path.ts';
+import type { ZnodeSession } from '../../state/zookeeper/znode-rows.ts';
+import type { ZnodeListener, ZnodeView } from '../../state/zookeeper/znodes.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import type { ServerSession } from '../common/server-session.ts';
+import { Connection, type ConnectionHost, outdatedReason } from './connection.ts';
+import { configText } from './members.ts';
+import { LongLists } from './output.ts';
+import { Renewals } from './renewals.ts';
+import type { Traffic } from './traffic.ts';
+import { Watches } from './watches.ts';
+import type { ByteSocket, ZooKeeperDeps, ZooKeeperSettings } from './zookeeper-ports.ts';
 
 /** How often connections are checked, milliseconds. */
 const tickMillis = 250;

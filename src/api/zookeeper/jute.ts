@@ -5,10 +5,10 @@
  * Invariant: a length or count from a client allocates nothing before the bytes have arrived.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { byteText } from '../../base/text/byte-text.js';
-import { decodeUtf8, encodeUtf8 } from '../../base/text/utf8.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { byteText } from '../../base/text/byte-text.ts';
+import { decodeUtf8, encodeUtf8 } from '../../base/text/utf8.ts';
 
 const two32 = 0x1_0000_0000;
 const noBytes = new Uint8Array(0);

@@ -4,15 +4,15 @@
  * Administrator's Guide, "ZooKeeper Commands".
  */
 
-import { formatZooKeeperId as idOf } from '../../base/lease-id.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import type { ZooKeeperPath } from '../../proto/client/client-path.js';
-import { action, type Need, toRead } from '../../state/commands/auth-commands.js';
-import type { Connection } from './connection.js';
-import type { Connections } from './connections.js';
-import { configText, modeOf } from './members.js';
-import { opCode } from './requests.js';
-import type { Traffic } from './traffic.js';
+import { formatZooKeeperId as idOf } from '../../base/lease-id.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
+import { action, type Need, toRead } from '../../state/commands/auth-commands.ts';
+import type { Connection } from './connection.ts';
+import type { Connections } from './connections.ts';
+import { configText, modeOf } from './members.ts';
+import { opCode } from './requests.ts';
+import type { Traffic } from './traffic.ts';
 
 /** The ZooKeeper version that Quorate reports, and whose behaviour it follows. Clients choose
  * features by this version. */

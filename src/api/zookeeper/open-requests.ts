@@ -3,9 +3,9 @@
  * the requests behind them.
  */
 
-import { Queue } from '../../base/collections/queue.js';
-import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
-import type { Read, readRequest, Write } from './requests.js';
+import { Queue } from '../../base/collections/queue.ts';
+import type { Begun, RequestMeter } from '../../base/metrics/meters.ts';
+import type { Read, readRequest, Write } from './requests.ts';
 
 /** A connection reads no more requests while it has this many unanswered requests, this many bytes
  * of such requests, or this many bytes reserved for the answers to reads. */

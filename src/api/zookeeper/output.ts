@@ -6,9 +6,9 @@
  * The memory for a list does not depend on its length.
  */
 
-import type { ChildListing } from '../../state/zookeeper/znode-tree.js';
-import { JuteWriter, WriterFull } from './jute.js';
-import type { ByteSocket } from './zookeeper-ports.js';
+import type { ChildListing } from '../../state/zookeeper/znode-tree.ts';
+import { JuteWriter, WriterFull } from './jute.ts';
+import type { ByteSocket } from './zookeeper-ports.ts';
 
 /** No more requests are read while this many bytes wait for the client. */
 const unsentBytesPause = 256 * 1024;

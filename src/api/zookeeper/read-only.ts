@@ -2,9 +2,9 @@
  * The requests of a connection in read-only mode, whose server cannot reach the log.
  */
 
-import { withIdentities } from '../../state/zookeeper/acl.js';
-import { type Identity, zkError } from '../../state/zookeeper/znode-commands.js';
-import type { Read, Write } from './requests.js';
+import { withIdentities } from '../../state/zookeeper/acl.ts';
+import { type Identity, zkError } from '../../state/zookeeper/znode-commands.ts';
+import type { Read, Write } from './requests.ts';
 
 const notReadOnly: Read = { kind: 'known', error: zkError.notReadOnly };
 

@@ -7,18 +7,18 @@
  * the reply shows.
  */
 
-import { unreachable } from '../../base/assert.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { allows, permission } from '../../state/zookeeper/acl.js';
-import type { Znode } from '../../state/zookeeper/znode.js';
-import { type AclEntry, type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
-import { type EventType, ephemeralLoadMax, eventType } from '../../state/zookeeper/znode-ops.js';
-import type { ReadableTree, ZnodeView } from '../../state/zookeeper/znodes.js';
-import type { Account } from '../admission/client-memory.js';
-import type { JuteWriter } from './jute.js';
-import type { Open } from './open-requests.js';
-import type { Output } from './output.js';
+import { unreachable } from '../../base/assert.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { allows, permission } from '../../state/zookeeper/acl.ts';
+import type { Znode } from '../../state/zookeeper/znode.ts';
+import { type AclEntry, type ZkError, zkError } from '../../state/zookeeper/znode-commands.ts';
+import { type EventType, ephemeralLoadMax, eventType } from '../../state/zookeeper/znode-ops.ts';
+import type { ReadableTree, ZnodeView } from '../../state/zookeeper/znodes.ts';
+import type { Account } from '../admission/client-memory.ts';
+import type { JuteWriter } from './jute.ts';
+import type { Open } from './open-requests.ts';
+import type { Output } from './output.ts';
 import {
   beginLongReply,
   beginPart,
@@ -30,9 +30,9 @@ import {
   writeFailedPart,
   writeStat,
   writeWritten,
-} from './replies.js';
-import { type NodeRead, opCode, type Read, type SetWatches } from './requests.js';
-import { eventFrame, type Watcher, type Watches, watchBytes, watchKind } from './watches.js';
+} from './replies.ts';
+import { type NodeRead, opCode, type Read, type SetWatches } from './requests.ts';
+import { eventFrame, type Watcher, type Watches, watchBytes, watchKind } from './watches.ts';
 
 /** A `multiRead` reads no further node once its reply has this size, bytes. Java's client accepts
  * replies of 1 MB by default. */

@@ -8,11 +8,11 @@
  * serving a client before the cluster can end the client's session.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { leasesPerCommandMax } from '../../base/limits.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import type { ServerSession } from '../common/server-session.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { leasesPerCommandMax } from '../../base/limits.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import type { ServerSession } from '../common/server-session.ts';
 
 /** How long renewals are collected before they are proposed together, milliseconds. A longer wait
  * would leave a client whose server disappears too little time to reconnect. */

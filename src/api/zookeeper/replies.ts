@@ -3,11 +3,11 @@
  * if it has no error. Source: zookeeper.jute and MultiResponse.java of Apache ZooKeeper 3.9.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
-import { cversionOf, type Znode } from '../../state/zookeeper/znode.js';
-import { type AclEntry, type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
-import type { JuteWriter } from './jute.js';
-import { opCode, type Write } from './requests.js';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { cversionOf, type Znode } from '../../state/zookeeper/znode.ts';
+import { type AclEntry, type ZkError, zkError } from '../../state/zookeeper/znode-commands.ts';
+import type { JuteWriter } from './jute.ts';
+import { opCode, type Write } from './requests.ts';
 
 /** The answer to a `connect`. For a session that has expired, the timeout and the id are 0. */
 export interface Connected {

@@ -3,8 +3,8 @@
  * MultiOperationRecord.java of Apache ZooKeeper 3.9.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { LeaseId } from '../../base/lease-id.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
 import {
   type AclEntry,
   type CreateZnode,
@@ -13,9 +13,9 @@ import {
   type ZnodeOp,
   type ZnodeRequest,
   zkError,
-} from '../../state/zookeeper/znode-commands.js';
-import { ttlMillisMax } from '../../state/zookeeper/znode-ops.js';
-import type { JuteReader } from './jute.js';
+} from '../../state/zookeeper/znode-commands.ts';
+import { ttlMillisMax } from '../../state/zookeeper/znode-ops.ts';
+import type { JuteReader } from './jute.ts';
 
 /** The maximum size of a connection's first frame, the connect request, bytes. With a password of
  * the usual length, the request has 45 bytes. */

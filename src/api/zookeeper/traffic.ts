@@ -3,12 +3,12 @@
  * connections.
  */
 
-import type { EndedRequest, Target } from '../../base/metrics/activity.js';
-import { named } from '../../state/commands/auth-commands.js';
-import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
-import type { Principal } from '../auth/authorizer.js';
-import { type Open, requestCost } from './open-requests.js';
-import type { Read, Write } from './requests.js';
+import type { EndedRequest, Target } from '../../base/metrics/activity.ts';
+import { named } from '../../state/commands/auth-commands.ts';
+import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.ts';
+import type { Principal } from '../auth/authorizer.ts';
+import { type Open, requestCost } from './open-requests.ts';
+import type { Read, Write } from './requests.ts';
 
 const errorNames = new Map(Object.entries(zkError).map(([name, code]) => [code, name]));
 

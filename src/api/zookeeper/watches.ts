@@ -6,14 +6,14 @@
  * one-shot watch ends with its first event. Only a client that may read a node gets its events.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import { allows, permission } from '../../state/zookeeper/acl.js';
-import type { Identity } from '../../state/zookeeper/znode-commands.js';
-import { type EventType, eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.js';
-import { parentOf, pathCharsMax } from '../../state/zookeeper/znode-path.js';
-import type { Account } from '../admission/client-memory.js';
-import type { ZooKeeperAccess } from './access.js';
-import { JuteWriter } from './jute.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { allows, permission } from '../../state/zookeeper/acl.ts';
+import type { Identity } from '../../state/zookeeper/znode-commands.ts';
+import { type EventType, eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.ts';
+import { parentOf, pathCharsMax } from '../../state/zookeeper/znode-path.ts';
+import type { Account } from '../admission/client-memory.ts';
+import type { ZooKeeperAccess } from './access.ts';
+import { JuteWriter } from './jute.ts';
 
 /** The kinds of watches, as bits. A connection may have all of them on one path. */
 export const watchKind = { data: 1, children: 2, persistent: 4, recursive: 8 } as const;

@@ -5,24 +5,24 @@
  * Invariant: after `leave`, no request reaches the old replica.
  */
 
-import type { Usage } from '../../base/metrics/usage.js';
-import { byteText } from '../../base/text/byte-text.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { ZooKeeperPath } from '../../proto/client/client-path.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import { Principal } from '../auth/authorizer.js';
-import type { Front } from '../common/front.js';
-import { ServerSession } from '../common/server-session.js';
-import { type Connection, outdatedReason } from './connection.js';
-import { Connections, isCutOff, type ServerContext } from './connections.js';
-import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.js';
-import { Traffic } from './traffic.js';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { byteText } from '../../base/text/byte-text.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import { Principal } from '../auth/authorizer.ts';
+import type { Front } from '../common/front.ts';
+import { ServerSession } from '../common/server-session.ts';
+import { type Connection, outdatedReason } from './connection.ts';
+import { Connections, isCutOff, type ServerContext } from './connections.ts';
+import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.ts';
+import { Traffic } from './traffic.ts';
 import {
   type ByteSocket,
   closeSoon,
   type ZooKeeperDeps,
   type ZooKeeperSettings,
-} from './zookeeper-ports.js';
+} from './zookeeper-ports.ts';
 
 /** The part of a server that serves ZooKeeper's protocol to clients. */
 export class ZooKeeperFront implements Front {

@@ -3,12 +3,12 @@
  * nothing else, so it also runs in the simulator.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { Meters } from '../../base/metrics/meters.js';
-import type { ClientMemory } from '../admission/client-memory.js';
-import type { Authorizer } from '../auth/authorizer.js';
-import type { AuthenticationDeps } from './authentication.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
+import type { ClientMemory } from '../admission/client-memory.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import type { AuthenticationDeps } from './authentication.ts';
 
 /** The settings for serving ZooKeeper's clients. */
 export interface ZooKeeperSettings {

@@ -4,8 +4,8 @@
  * size. Byte fields are views of the input, not copies. Only WireError is thrown.
  */
 
-import { decodeUtf8 } from '../text/utf8.js';
-import { checkLength, WireError } from './wire-error.js';
+import { decodeUtf8 } from '../text/utf8.ts';
+import { checkLength, WireError } from './wire-error.ts';
 
 const two32 = 0x1_0000_0000;
 

@@ -6,8 +6,8 @@
  * must be safe integers (docs/design/storage.md).
  */
 
-import { encodeUtf8, utf8Length } from '../text/utf8.js';
-import { checkLength, WireError } from './wire-error.js';
+import { encodeUtf8, utf8Length } from '../text/utf8.ts';
+import { checkLength, WireError } from './wire-error.ts';
 
 const two32 = 0x1_0000_0000;
 

@@ -4,12 +4,12 @@
  * from the table (`ValueOf`, `UnionOf`), so it cannot differ either.
  */
 
-import { assert } from '../assert.js';
-import type { LeaseId } from '../lease-id.js';
-import { leasesPerCommandMax } from '../limits.js';
-import { ByteReader } from './byte-reader.js';
-import { ByteWriter } from './byte-writer.js';
-import { WireError } from './wire-error.js';
+import { assert } from '../assert.ts';
+import type { LeaseId } from '../lease-id.ts';
+import { leasesPerCommandMax } from '../limits.ts';
+import { ByteReader } from './byte-reader.ts';
+import { ByteWriter } from './byte-writer.ts';
+import { WireError } from './wire-error.ts';
 
 /** How a value is written and read. Both throw WireError and nothing else. */
 export interface Format<T> {

@@ -5,7 +5,7 @@
  *     page  where its gap begins u16 · where it ends u16 · bytes before the gap · bytes after it
  */
 
-import { WireError } from './wire-error.js';
+import { WireError } from './wire-error.ts';
 
 /** The size of a page of the store, bytes. It is fixed instead of taken from the system, so that a
  * file can move between systems. */

@@ -6,10 +6,10 @@
  *     row  length of the key u32 · length of the value u32, all bits set: deleted · key · value
  */
 
-import type { RowChange, RowChanges } from '../store.js';
-import { byteText } from '../text/byte-text.js';
-import { ByteReader } from './byte-reader.js';
-import type { ByteWriter } from './byte-writer.js';
+import type { RowChange, RowChanges } from '../store.ts';
+import { byteText } from '../text/byte-text.ts';
+import { ByteReader } from './byte-reader.ts';
+import type { ByteWriter } from './byte-writer.ts';
 
 const deleted = 0xffff_ffff;
 

@@ -2,12 +2,12 @@
  * Encodes errors, in replies and in the frames between servers.
  */
 
-import { type ErrorCode, type ErrorInfo, errorTable } from '../errors.js';
-import { isOneLine, oneLine } from '../text/one-line.js';
-import { addressBytesMax, addressesMax, withAddressList } from './address-list.js';
-import { checked, type Format, list, maybe, record, text, u32, u64 } from './format.js';
-import { nameBytesMax } from './text-limits.js';
-import { WireError } from './wire-error.js';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../errors.ts';
+import { isOneLine, oneLine } from '../text/one-line.ts';
+import { addressBytesMax, addressesMax, withAddressList } from './address-list.ts';
+import { checked, type Format, list, maybe, record, text, u32, u64 } from './format.ts';
+import { nameBytesMax } from './text-limits.ts';
+import { WireError } from './wire-error.ts';
 
 /** Longest message of an error, bytes; a longer one is cut. */
 export const messageBytesMax = 1024;

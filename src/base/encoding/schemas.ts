@@ -5,9 +5,9 @@
  */
 
 import * as v from 'valibot';
-import { isOneLine } from '../text/one-line.js';
-import { decodeUtf8, utf8Length } from '../text/utf8.js';
-import { checkLength, WireError } from './wire-error.js';
+import { isOneLine } from '../text/one-line.ts';
+import { decodeUtf8, utf8Length } from '../text/utf8.ts';
+import { checkLength, WireError } from './wire-error.ts';
 
 /** Checks a value, and returns it as a `T`. */
 export type Schema<T> = v.GenericSchema<unknown, T>;

@@ -6,8 +6,8 @@
  * that a request names is extracted only if the request is kept, and a busy server keeps few.
  */
 
-import type { Clock } from '../clock.js';
-import { Rng } from '../rng.js';
+import type { Clock } from '../clock.ts';
+import { Rng } from '../rng.ts';
 
 /** The length of a sampling period, milliseconds. Reported rates cover the previous period and the
  * current period. */

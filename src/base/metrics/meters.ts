@@ -5,9 +5,9 @@
  * nothing here allocates memory or builds a string for a request.
  */
 
-import type { Clock } from '../clock.js';
-import { Activity } from './activity.js';
-import type { MethodName, RequestTrace, Tracer } from './tracer.js';
+import type { Clock } from '../clock.ts';
+import { Activity } from './activity.ts';
+import type { MethodName, RequestTrace, Tracer } from './tracer.ts';
 
 /** The upper bounds of the buckets, milliseconds: 0.125 to 8192. They include the bounds of etcd's
  * histograms. */

@@ -11,9 +11,9 @@
  * given to another write. A write that may be in the log never moves to another session.
  */
 
-import { Queue } from '../collections/queue.js';
-import { type ErrorInfo, errorTable } from '../errors.js';
-import type { SessionTag } from './session-tag.js';
+import { Queue } from '../collections/queue.ts';
+import { type ErrorInfo, errorTable } from '../errors.ts';
+import type { SessionTag } from './session-tag.ts';
 
 /** What a `SessionSender` knows of a write. Only the sender changes these fields. */
 export class NumberedWrite {

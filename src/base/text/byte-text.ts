@@ -4,7 +4,7 @@
  * are not readable text: UTF-8 is not decoded here.
  */
 
-import { decodeUtf8, utf8Bytes } from './utf8.js';
+import { decodeUtf8, utf8Bytes } from './utf8.ts';
 
 /** Bytes as a string, one character each. */
 export type ByteText = string;

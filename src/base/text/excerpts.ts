@@ -4,7 +4,7 @@
  * Invariant: a character is changed or kept as a whole, never byte by byte.
  */
 
-import { type ByteText, byteText, textBytes } from './byte-text.js';
+import { type ByteText, byteText, textBytes } from './byte-text.ts';
 
 /** The characters of two bytes end here. They include the Latin, Greek and Cyrillic letters. */
 const twoBytesEnd = 0x800;

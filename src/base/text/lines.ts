@@ -3,7 +3,7 @@
  * the limit, so input without a line end does not fill the memory.
  */
 
-import { joinBytes } from '../encoding/join-bytes.js';
+import { joinBytes } from '../encoding/join-bytes.ts';
 
 /**
  * The lines of `input`, without the newlines; the last one needs none.

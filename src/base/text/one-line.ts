@@ -4,7 +4,7 @@
  * breaks these rules.
  */
 
-import { utf8Length } from './utf8.js';
+import { utf8Length } from './utf8.ts';
 
 /** Whether text is well-formed Unicode and stays on one line when it is logged or printed. */
 export function isOneLine(text: string): boolean {

@@ -5,21 +5,21 @@
  */
 
 import { stat, writeFile } from 'node:fs/promises';
-import { CommandError } from '../../base/errors.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { printable } from '../../base/text/one-line.js';
-import { sizeText } from '../../base/text/units.js';
-import type { RestoreReport } from '../../server/backup/restore-at-start.js';
-import type { LogPoint, RestorableSpan } from '../../tools/backup/continuous/backup-folder.js';
-import type { RecoveryListener } from '../../tools/backup/continuous/recovery.js';
-import type { RestoreArguments } from '../../tools/backup/restore-backup.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { print, printJson, warn } from '../common/context.js';
-import { exitCodes } from '../common/error-text.js';
-import type { Values } from '../common/parameters.js';
-import { withProgress } from '../common/progress.js';
-import { table } from '../text/table.js';
+import { CommandError } from '../../base/errors.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { sizeText } from '../../base/text/units.ts';
+import type { RestoreReport } from '../../server/backup/restore-at-start.ts';
+import type { LogPoint, RestorableSpan } from '../../tools/backup/continuous/backup-folder.ts';
+import type { RecoveryListener } from '../../tools/backup/continuous/recovery.ts';
+import type { RestoreArguments } from '../../tools/backup/restore-backup.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { print, printJson, warn } from '../common/context.ts';
+import { exitCodes } from '../common/error-text.ts';
+import type { Values } from '../common/parameters.ts';
+import { withProgress } from '../common/progress.ts';
+import { table } from '../text/table.ts';
 
 const keyFile = { '--key-file <file>': kind.name('key of encrypted backups') };
 
@@ -37,7 +37,7 @@ export const pointParameters = {
  */
 export async function isLocation(name: string): Promise<boolean> {
   if (name.startsWith('s3://')) return true;
-  const limits = await import('../../tools/backup/continuous/retrying-store.js');
+  const limits = await import('../../tools/backup/continuous/retrying-store.ts');
   return limits.withDeadline(nodeClock, limits.idleMillisMax.usual, (late) => {
     endDespiteHang(() => late.aborted);
     // If the name cannot be used, reading it as a file reports why.
@@ -50,7 +50,7 @@ export async function isLocation(name: string): Promise<boolean> {
 
 /** Opens a location. @param patience how long a failing call is repeated, milliseconds */
 async function open(location: string, keys?: string, patience?: number) {
-  const { BackupFolder } = await import('../../tools/backup/continuous/backup-folder.js');
+  const { BackupFolder } = await import('../../tools/backup/continuous/backup-folder.ts');
   const folder = await BackupFolder.open(location, keys, patience);
   if (!location.startsWith('s3://')) endDespiteHang(() => folder.isHanging);
   return folder;
@@ -68,7 +68,7 @@ export async function restoreLocation(
   { toTime, toRevision, keyFile: keys }: Values<typeof pointParameters>,
   options: RestoreArguments,
 ) {
-  const { onlyCluster, restoreToPoint } = await import('../../tools/backup/continuous/recovery.js');
+  const { onlyCluster, restoreToPoint } = await import('../../tools/backup/continuous/recovery.ts');
   const folder = await onlyCluster(await open(location, keys));
   const target = { timeMillis: toTime, revision: toRevision };
   return withProgress('restoring:', (update, remove) => {
@@ -93,9 +93,9 @@ const list = command({
   parameters: { '<location>': kind.name('the backup-to of the servers') },
   examples: ['snapshot list s3://bucket/prefix', 'snapshot list /mnt/backup'],
   async run({ location }, context) {
-    const { restorableSpans } = await import('../../tools/backup/continuous/backup-folder.js');
-    const { noBackups } = await import('../../tools/backup/continuous/recovery.js');
-    const { readEnd } = await import('../../tools/backup/continuous/recorded-end.js');
+    const { restorableSpans } = await import('../../tools/backup/continuous/backup-folder.ts');
+    const { noBackups } = await import('../../tools/backup/continuous/recovery.ts');
+    const { readEnd } = await import('../../tools/backup/continuous/recorded-end.ts');
     const root = await open(location);
     const clusters: { location: string; spans: readonly RestorableSpan[] }[] = [];
     for (const folder of await root.clusters()) {
@@ -133,7 +133,7 @@ const key = command({
   parameters: { '<file>': kind.name('file to create') },
   examples: ['snapshot key backup.key'],
   async run({ file }, context) {
-    const { generateBackupKey } = await import('../../server/backup/backup-keys.js');
+    const { generateBackupKey } = await import('../../server/backup/backup-keys.ts');
     const { text, publicKey } = await generateBackupKey();
     await writeFile(file, text, { flag: 'wx', mode: 0o600, flush: true }).catch((error) => {
       const { code, message } = error as NodeJS.ErrnoException;
@@ -170,12 +170,12 @@ const agent = command({
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
       process.removeAllListeners(signal).on(signal, () => {});
     }
-    const { runAgent } = await import('../../tools/backup/continuous/agent.js');
-    const { connectionOptions, reportProgress } = await import('../../server/backup/commands.js');
+    const { runAgent } = await import('../../tools/backup/continuous/agent.ts');
+    const { connectionOptions, reportProgress } = await import('../../server/backup/commands.ts');
     // Everything that the agent waits for has a deadline. So a regular sign of life is enough to
     // tell the server that the agent does not hang.
     setInterval(reportProgress, 2000);
-    const { patienceMillis } = await import('../../tools/backup/continuous/retrying-store.js');
+    const { patienceMillis } = await import('../../tools/backup/continuous/retrying-store.ts');
     const opening = open(location, given.keyFile, patienceMillis.short);
     const [client, root] = await Promise.all([connect(), opening]);
     const { cluster } = await client.status(limits());
@@ -209,7 +209,7 @@ const restoreOnce = command({
   async run(given) {
     const { location, data, id, cluster } = given as Required<typeof given>;
     endWithServer();
-    const request = await import('../../tools/backup/continuous/restore-request.js');
+    const request = await import('../../tools/backup/continuous/restore-request.ts');
     const report: (line: RestoreReport) => void = printJson;
     const target = { timeMillis: given.toTime, revision: given.toRevision };
     const listener: RecoveryListener = {

@@ -3,25 +3,25 @@
  * directory. Verifying and restoring them needs no server, and neither do continuous backups.
  */
 
-import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
-import { printable } from '../../base/text/one-line.js';
-import { sizeText } from '../../base/text/units.js';
-import type { BackupSummary, Reported } from '../../tools/backup/backup.js';
-import type { RestoreArguments, RestoredCluster } from '../../tools/backup/restore-backup.js';
-import { defined, kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { type CommandContext, print, printJson, timeLimitOf, warn } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { oneOf, type Values } from '../common/parameters.js';
-import { withProgress } from '../common/progress.js';
-import { counted } from '../text/folded.js';
+import type { EtcdSummary } from '../../api/etcd/files/etcd-file.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { sizeText } from '../../base/text/units.ts';
+import type { BackupSummary, Reported } from '../../tools/backup/backup.ts';
+import type { RestoreArguments, RestoredCluster } from '../../tools/backup/restore-backup.ts';
+import { defined, kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, print, printJson, timeLimitOf, warn } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { oneOf, type Values } from '../common/parameters.ts';
+import { withProgress } from '../common/progress.ts';
+import { counted } from '../text/folded.ts';
 import {
   continuousCommands,
   isLocation,
   pointParameters,
   restoreLocation,
-} from './continuous-backups.js';
-import { toStandardOutput, validateOutputFile, withInputFile } from './standard-streams.js';
+} from './continuous-backups.ts';
+import { toStandardOutput, validateOutputFile, withInputFile } from './standard-streams.ts';
 
 const orInput = '; "-" is standard input';
 
@@ -42,13 +42,13 @@ const save = command({
     const save = await saverOf(context, data, stale);
     const write = (path: string) =>
       withProgress('saved', async (update) => {
-        const { reportProgress } = await import('../../server/backup/commands.js');
+        const { reportProgress } = await import('../../server/backup/commands.ts');
         const reported = (bytes: number, total: number): void => {
           reportProgress();
           update(bytes, total);
         };
         if (format === 'quorate') return save(path, reported);
-        const { exportEtcd } = await import('../../tools/migrate/etcd/etcd-export.js');
+        const { exportEtcd } = await import('../../tools/migrate/etcd/etcd-export.ts');
         return exportEtcd(path, (backup) => save(backup, reported), reported);
       });
     const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
@@ -70,8 +70,8 @@ const verify = command({
   parameters: { '<file>': kind.name(`backup file${orInput}`) },
   examples: ['snapshot verify monday.backup'],
   async run({ file }, context) {
-    const { verifyBackup } = await import('../../tools/backup/backup.js');
-    const { isEtcdSnapshot, verifyEtcd } = await import('../../tools/migrate/etcd/etcd-import.js');
+    const { verifyBackup } = await import('../../tools/backup/backup.ts');
+    const { isEtcdSnapshot, verifyEtcd } = await import('../../tools/migrate/etcd/etcd-import.ts');
     const summary = await withInputFile(file, context, (path) =>
       withProgress('verified', async (reported) =>
         isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
@@ -118,7 +118,7 @@ const restore = command({
       const flags = '--to-time, --to-revision and --key-file';
       throw new UsageError(`${flags} need the backup-to of the servers: s3://…, or a directory`);
     }
-    const { restoreBackup } = await import('../../tools/backup/restore-backup.js');
+    const { restoreBackup } = await import('../../tools/backup/restore-backup.ts');
     const restored = isContinuous
       ? await restoreLocation(file, given, options)
       : await withInputFile(file, context, (path) =>
@@ -144,7 +144,7 @@ export const snapshot = command({
 async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<RestoreArguments> {
   const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
   const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
-  const { initialCluster, nameOf } = await import('../../tools/migrate/etcd/etcd-cluster-flags.js');
+  const { initialCluster, nameOf } = await import('../../tools/migrate/etcd/etcd-cluster-flags.ts');
   const member = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
   const id = flags.id ?? (member && nameOf(member));
   const data = flags.data ?? dataDir ?? (isEtcd ? `${member}.etcd` : undefined);
@@ -177,10 +177,10 @@ export async function saverOf(
   isStale = false,
 ): Promise<(file: string, reported: Reported) => Promise<BackupSummary>> {
   if (data !== undefined) {
-    const { saveStopped } = await import('../../tools/backup/stopped-backup.js');
+    const { saveStopped } = await import('../../tools/backup/stopped-backup.ts');
     return (file, reported) => saveStopped(file, data, reported);
   }
-  const { saveBackup } = await import('../../tools/backup/backup.js');
+  const { saveBackup } = await import('../../tools/backup/backup.ts');
   const client = await connect();
   const consistency = isStale ? 'stale' : 'linearizable';
   const sent = await client.backup({ timeoutMillis: timeLimitOf(options), signal, consistency });

@@ -9,11 +9,11 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { CommandError } from '../../base/errors.js';
-import { temporaryPath } from '../../tools/temporary-path.js';
-import { type CommandContext, outputFlushed, warn } from '../common/context.js';
-import { exitCodes } from '../common/error-text.js';
-import { redirectedInput } from '../text/input.js';
+import { CommandError } from '../../base/errors.ts';
+import { temporaryPath } from '../../tools/temporary-path.ts';
+import { type CommandContext, outputFlushed, warn } from '../common/context.ts';
+import { exitCodes } from '../common/error-text.ts';
+import { redirectedInput } from '../text/input.ts';
 
 /**
  * Checks that output may be written to this file.

@@ -3,17 +3,17 @@
  * remove or drain a member, change the leader, or print the link to the web console.
  */
 
-import { CommandError } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import { memberReference } from '../../proto/client/member-reference.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../common/context.js';
-import { exitCodes, UsageError } from '../common/error-text.js';
-import { forceNewCluster } from './force-new-cluster.js';
-import { history, memberName, plan, why } from './operator-commands.js';
-import { membersText, statusText } from './status-text.js';
-import { watchCluster, watchedMembers, watchedStatus } from './watch.js';
+import { CommandError } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { memberReference } from '../../proto/client/member-reference.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../common/context.ts';
+import { exitCodes, UsageError } from '../common/error-text.ts';
+import { forceNewCluster } from './force-new-cluster.ts';
+import { history, memberName, plan, why } from './operator-commands.ts';
+import { membersText, statusText } from './status-text.ts';
+import { watchCluster, watchedMembers, watchedStatus } from './watch.ts';
 
 /**
  * Default time limit for removing or draining a member. A new leader waits for the stabilisation

@@ -5,20 +5,20 @@
  * terminal.
  */
 
-import { CommandError, QuorateError } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
+import { CommandError, QuorateError } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
 import type {
   AnsweredStatus,
   RebuildReport,
   RebuiltCluster,
   SurvivorDirectory,
-} from '../../tools/backup/force-new-cluster.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { type CommandContext, credentialsOf, namedTargets, print } from '../common/context.js';
-import type { GlobalOptions } from '../common/global-options.js';
-import { withProgress } from '../common/progress.js';
-import { labelled } from '../text/folded.js';
+} from '../../tools/backup/force-new-cluster.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, credentialsOf, namedTargets, print } from '../common/context.ts';
+import type { GlobalOptions } from '../common/global-options.ts';
+import { withProgress } from '../common/progress.ts';
+import { labelled } from '../text/folded.ts';
 
 /** Time limit for each server when --timeout is not set, milliseconds. */
 const askMillisDefault = 3000;
@@ -41,7 +41,7 @@ space of up to three times the data. The old data is kept in a subdirectory.`,
     'members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes',
   ],
   async run({ data, yes }, context) {
-    const { openSurvivor } = await import('../../tools/backup/force-new-cluster.js');
+    const { openSurvivor } = await import('../../tools/backup/force-new-cluster.ts');
     using survivor = await withProgress('verified', (update) => {
       let done = 0;
       const onProgress = (bytes: number): void => {
@@ -70,7 +70,7 @@ async function askOthers(
   options: GlobalOptions,
   survivor: SurvivorDirectory,
 ): Promise<readonly (AnsweredStatus | null)[]> {
-  const { connect } = await import('../../client/connect.js');
+  const { connect } = await import('../../client/connect.ts');
   const targets = await namedTargets(options);
   const credentials = await credentialsOf(options);
   const timeoutMillis = options.timeout ?? askMillisDefault;

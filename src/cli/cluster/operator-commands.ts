@@ -3,22 +3,22 @@
  * reason, the state of one server, past configurations, and the settings of the membership policy.
  */
 
-import { CommandError } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
+import { CommandError } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
 import type {
   HistoryRow,
   PlanReport,
   PolicyReport,
   QuorumReport,
   WhyReport,
-} from '../../proto/client/client-messages.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { type CommandContext, print, printJson } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { labelled } from '../text/folded.js';
-import { table } from '../text/table.js';
-import { failures } from './status-text.js';
+} from '../../proto/client/client-messages.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, print, printJson } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { labelled } from '../text/folded.ts';
+import { table } from '../text/table.ts';
+import { failures } from './status-text.ts';
 
 /** How `members why` words each state of a server. */
 const states: Readonly<Record<WhyReport['state'], string>> = {

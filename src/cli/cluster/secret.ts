@@ -4,12 +4,12 @@
  */
 
 import { isatty } from 'node:tty';
-import { toHex } from '../../base/text/hex.js';
-import { kind } from '../common/arguments.js';
-import { secretOfCluster } from '../common/cluster-secret.js';
-import { command } from '../common/command.js';
-import { warn } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
+import { toHex } from '../../base/text/hex.ts';
+import { kind } from '../common/arguments.ts';
+import { secretOfCluster } from '../common/cluster-secret.ts';
+import { command } from '../common/command.ts';
+import { warn } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
 
 const create = command({
   description: 'create a secret file that only you can read',
@@ -23,9 +23,9 @@ const create = command({
   ],
   async run({ file, ifMissing }, { report }) {
     const { secretIds, createSecretFile, writeNewSecret } = await import(
-      '../../transport/network/secret-file.js'
+      '../../transport/network/secret-file.ts'
     );
-    const { newSecret } = await import('../../transport/network/network-secret.js');
+    const { newSecret } = await import('../../transport/network/network-secret.ts');
     if (ifMissing) createSecretFile(file, newSecret());
     else writeNewSecret(file);
     const [id] = secretIds(file) as [string];
@@ -39,7 +39,7 @@ const showId = command({
   parameters: { '<file>': kind.name('secret file') },
   examples: ['secret show-id secret.key'],
   async run({ file }, { report }) {
-    const { secretIds } = await import('../../transport/network/secret-file.js');
+    const { secretIds } = await import('../../transport/network/secret-file.ts');
     const ids = secretIds(file);
     const lines = ids.map((id, at) => `${id}  ${at === 0 ? 'used' : 'accepted'}`);
     report({ file, ids }, lines.join('\n'));
@@ -53,7 +53,7 @@ const show = command({
   },
   examples: ['secret show', 'secret show | ssh host2 quorate secret add'],
   async run({ id }, { options, report }) {
-    const { parseSecret } = await import('../../transport/network/network-secret.js');
+    const { parseSecret } = await import('../../transport/network/network-secret.ts');
     const secret = parseSecret(await secretOfCluster(options, id));
     const key = toHex(secret.spoken);
     report({ id: secret.ids[0], secret: key }, key);
@@ -66,8 +66,8 @@ const add = command({
   notes: 'From another machine: ssh host1 quorate secret show | quorate secret add',
   examples: ['secret add', 'secret add secret.key'],
   async run({ file }, { report }) {
-    const { parseSecret } = await import('../../transport/network/network-secret.js');
-    const { keepSecret } = await import('../../transport/network/kept-secrets.js');
+    const { parseSecret } = await import('../../transport/network/network-secret.ts');
+    const { keepSecret } = await import('../../transport/network/kept-secrets.ts');
     const kept = keepSecret(parseSecret(await givenText(file)), 'added');
     const [id] = kept.secret.ids;
     report({ file: kept.file, id }, `${kept.file}: keeps the secret with id ${id}`);
@@ -76,12 +76,12 @@ const add = command({
 
 /** The text of a secret: from a file, a pipe, or the terminal, where it is not shown. */
 async function givenText(file: string | undefined): Promise<string> {
-  const { readSecretFile, readBounded } = await import('../../transport/network/secret-file.js');
+  const { readSecretFile, readBounded } = await import('../../transport/network/secret-file.ts');
   if (file !== undefined) return readSecretFile(file);
   // `process.stdin` would make a pipe non-blocking, and the read would fail while it is empty.
   if (!isatty(0)) return readBounded('standard input', 0);
-  const { ask } = await import('../../server/process/terminal.js');
-  const { parseSecret } = await import('../../transport/network/network-secret.js');
+  const { ask } = await import('../../server/process/terminal.ts');
+  const { parseSecret } = await import('../../transport/network/network-secret.ts');
   // A wrong paste must not end the command, or the next one would go to the shell, and be shown.
   for (;;) {
     const answer = await ask('result of "quorate secret show" on a member: ', { isHidden: true });

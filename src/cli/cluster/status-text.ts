@@ -2,15 +2,15 @@
  * The state of the cluster and of its members, as `quorate status` and `members` print it.
  */
 
-import { printable } from '../../base/text/one-line.js';
-import { durationText } from '../../base/text/units.js';
-import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
-import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
-import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
-import { tagsText } from '../../proto/client/tags.js';
-import { toleranceText } from '../../proto/client/tolerance-text.js';
-import { counted, cut, folded } from '../text/folded.js';
-import { table } from '../text/table.js';
+import { printable } from '../../base/text/one-line.ts';
+import { durationText } from '../../base/text/units.ts';
+import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.ts';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
+import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.ts';
+import { tagsText } from '../../proto/client/tags.ts';
+import { toleranceText } from '../../proto/client/tolerance-text.ts';
+import { counted, cut, folded } from '../text/folded.ts';
+import { table } from '../text/table.ts';
 
 /**
  * A member's clock offset is shown if it is larger than this, milliseconds. The servers also warn

@@ -3,19 +3,19 @@
  * connection of a client.
  */
 
-import { topRowsDefault, topRowsMax } from '../../base/limits.js';
-import { printable } from '../../base/text/one-line.js';
-import { sizeText } from '../../base/text/units.js';
-import type { Client } from '../../client/client.js';
-import type { CallOptions } from '../../client/types/calls.js';
-import type { TopClient, TopReport } from '../../client/types/top-shapes.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { oneOf } from '../common/parameters.js';
-import { shownKey } from '../text/notation.js';
-import { jsonBytes } from '../text/printable.js';
-import { table } from '../text/table.js';
-import { watchCluster } from './watch.js';
+import { topRowsDefault, topRowsMax } from '../../base/limits.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { sizeText } from '../../base/text/units.ts';
+import type { Client } from '../../client/client.ts';
+import type { CallOptions } from '../../client/types/calls.ts';
+import type { TopClient, TopReport } from '../../client/types/top-shapes.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { oneOf } from '../common/parameters.ts';
+import { shownKey } from '../text/notation.ts';
+import { jsonBytes } from '../text/printable.ts';
+import { table } from '../text/table.ts';
+import { watchCluster } from './watch.ts';
 
 /** Interval of the polls of `top --watch`, milliseconds. Each poll asks all servers. */
 const askMillis = 2000;

@@ -7,14 +7,14 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { printable } from '../../base/text/one-line.js';
-import type { Client } from '../../client/client.js';
-import type { CallOptions } from '../../client/types/calls.js';
-import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
-import { tagsText } from '../../proto/client/tags.js';
-import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/context.js';
-import { describeError } from '../common/error-text.js';
-import { failures, membersText, statusText, troubles } from './status-text.js';
+import { printable } from '../../base/text/one-line.ts';
+import type { Client } from '../../client/client.ts';
+import type { CallOptions } from '../../client/types/calls.ts';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
+import { tagsText } from '../../proto/client/tags.ts';
+import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/context.ts';
+import { describeError } from '../common/error-text.ts';
+import { failures, membersText, statusText, troubles } from './status-text.ts';
 
 /** What a command with `--watch` polls, and what it shows of each answer. */
 export interface Watched<State = ClusterStatus> {

@@ -4,13 +4,13 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
-import { parseDuration, parseSize } from '../../base/text/units.js';
-import { splitTargets } from '../../client/default-targets.js';
-import type { Fence } from '../../client/types/calls.js';
-import type { GetOptions } from '../../client/types/key-shapes.js';
-import { UsageError } from './error-text.js';
-import { kindOf, type Values } from './parameters.js';
+import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.ts';
+import { parseDuration, parseSize } from '../../base/text/units.ts';
+import { splitTargets } from '../../client/default-targets.ts';
+import type { Fence } from '../../client/types/calls.ts';
+import type { GetOptions } from '../../client/types/key-shapes.ts';
+import { UsageError } from './error-text.ts';
+import { kindOf, type Values } from './parameters.ts';
 
 /** Parses the servers of one `-t`, and adds them to those of earlier `-t` options. */
 export function readTargets(text: string, before: readonly string[] | undefined): string[] {

@@ -10,12 +10,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { basename, delimiter, join } from 'node:path';
-import { CommandError, unlessThrown } from '../../base/errors.js';
-import type { Guard } from '../../tools/guard/guard.js';
-import { machineMillis, type Order, type Report } from '../../tools/guard/guard-messages.js';
-import { idsVariable, ownStartTicks, ProcessTree } from '../../tools/guard/process-tree.js';
-import { warn } from './context.js';
-import { exitCodeFor, signalledCode } from './signals.js';
+import { CommandError, unlessThrown } from '../../base/errors.ts';
+import type { Guard } from '../../tools/guard/guard.ts';
+import { machineMillis, type Order, type Report } from '../../tools/guard/guard-messages.ts';
+import { idsVariable, ownStartTicks, ProcessTree } from '../../tools/guard/process-tree.ts';
+import { warn } from './context.ts';
+import { exitCodeFor, signalledCode } from './signals.ts';
 
 /** A command gets SIGTERM when this share of its lease's time to live is left. */
 const graceShare = 1 / 3;

@@ -3,9 +3,9 @@
  * `cert`.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { checkedTargets, secretOf, targetsOf } from './context.js';
-import type { GlobalOptions } from './global-options.js';
+import { QuorateError } from '../../base/errors.ts';
+import { checkedTargets, secretOf, targetsOf } from './context.ts';
+import type { GlobalOptions } from './global-options.ts';
 
 /**
  * The text of the secret that the options name. Otherwise the account's secret with this id, that
@@ -13,8 +13,8 @@ import type { GlobalOptions } from './global-options.js';
  * @throws QuorateError NOT_FOUND, with the other ways to name a secret
  */
 export async function secretOfCluster(options: GlobalOptions, id?: string): Promise<string> {
-  const { keptSecrets, withKey } = await import('../../transport/network/kept-secrets.js');
-  const { parseSecret, secretText } = await import('../../transport/network/network-secret.js');
+  const { keptSecrets, withKey } = await import('../../transport/network/kept-secrets.ts');
+  const { parseSecret, secretText } = await import('../../transport/network/network-secret.ts');
   const { secret: given } = await secretOf(options);
   if (given !== undefined && (id === undefined || parseSecret(given).ids.includes(id)))
     return given;
@@ -38,8 +38,8 @@ export async function secretOfCluster(options: GlobalOptions, id?: string): Prom
 }
 
 async function firstServer(options: GlobalOptions) {
-  const { greetAll } = await import('../../transport/network/greeting.js');
-  const { nodeClock } = await import('../../base/node-clock.js');
+  const { greetAll } = await import('../../transport/network/greeting.ts');
+  const { nodeClock } = await import('../../base/node-clock.ts');
   const answers = await greetAll(await checkedTargets(targetsOf(options)), nodeClock);
   // A server that still looks for its secret cannot name one.
   return answers.find(({ greeting }) => greeting?.isOpen || greeting?.keys.length);

@@ -7,9 +7,9 @@
  */
 
 import type { Command } from 'commander';
-import { CommandContext, type ShellSide } from './context.js';
-import { type Ending, UsageError } from './error-text.js';
-import { addParameters, type ParameterTable, type Values, valuesOf } from './parameters.js';
+import { CommandContext, type ShellSide } from './context.ts';
+import { type Ending, UsageError } from './error-text.ts';
+import { addParameters, type ParameterTable, type Values, valuesOf } from './parameters.ts';
 
 /** A command, or a group of commands. */
 export interface Declaration<Given = never> {

@@ -4,11 +4,11 @@
  * remains valid when they change.
  */
 
-import { kind } from './arguments.js';
-import { command } from './command.js';
-import { print } from './context.js';
-import { oneOf } from './parameters.js';
-import { suggest } from './usage.js';
+import { kind } from './arguments.ts';
+import { command } from './command.ts';
+import { print } from './context.ts';
+import { oneOf } from './parameters.ts';
+import { suggest } from './usage.ts';
 
 const completion = command({
   description: 'print a script that completes commands in bash, zsh or fish',

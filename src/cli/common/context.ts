@@ -3,13 +3,13 @@
  * standard output. The time limit includes connecting.
  */
 
-import { printable, printableLines } from '../../base/text/one-line.js';
-import type { Client } from '../../client/client.js';
-import { defaultTargets, splitTargets } from '../../client/default-targets.js';
-import type { CallOptions } from '../../client/types/calls.js';
-import { terminalText } from '../text/printable.js';
-import { UsageError } from './error-text.js';
-import type { GlobalOptions } from './global-options.js';
+import { printable, printableLines } from '../../base/text/one-line.ts';
+import type { Client } from '../../client/client.ts';
+import { defaultTargets, splitTargets } from '../../client/default-targets.ts';
+import type { CallOptions } from '../../client/types/calls.ts';
+import { terminalText } from '../text/printable.ts';
+import { UsageError } from './error-text.ts';
+import type { GlobalOptions } from './global-options.ts';
 
 /** What the shell provides to its commands. */
 export interface ShellSide {
@@ -118,7 +118,7 @@ export class CommandContext {
 
 /** Connects to the servers that the options name. */
 export async function openClient(options: GlobalOptions, signal?: AbortSignal): Promise<Client> {
-  const { connect } = await import('../../client/connect.js');
+  const { connect } = await import('../../client/connect.ts');
   const targets = await checkedTargets(targetsOf(options));
   const secret = await credentialsOf(options);
   const timeoutMillis = timeLimitOf(options);
@@ -137,7 +137,7 @@ export function timeLimitOf(options: GlobalOptions): number {
 
 /** Targets with defaults filled in. @throws UsageError that lists all errors. */
 export async function checkedTargets(named: readonly string[]): Promise<readonly string[]> {
-  const { resolveTargets } = await import('../../client/options.js');
+  const { resolveTargets } = await import('../../client/options.ts');
   return resolveTargets(named, (message) => new UsageError(`-t: ${message}`));
 }
 
@@ -164,7 +164,7 @@ export async function namedTargets(options: GlobalOptions): Promise<readonly str
 export async function secretOf(options: GlobalOptions): Promise<{ secret?: string }> {
   const path = options.secretFile ?? process.env['QUORATE_SECRET_FILE'] ?? '';
   if (path === '') return {};
-  const { readSecretFile } = await import('../../transport/network/secret-file.js');
+  const { readSecretFile } = await import('../../transport/network/secret-file.ts');
   try {
     return { secret: readSecretFile(path) };
   } catch (error) {
@@ -174,7 +174,7 @@ export async function secretOf(options: GlobalOptions): Promise<{ secret?: strin
 
 /** The secret, the login and the certificates, for `connect`. May ask for a password. */
 export async function credentialsOf(options: GlobalOptions) {
-  const { loginOf } = await import('./login.js');
+  const { loginOf } = await import('./login.ts');
   return { open: options.open, ...(await secretOf(options)), ...(await loginOf(options)) };
 }
 

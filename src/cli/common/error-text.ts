@@ -4,7 +4,7 @@
  * time.
  */
 
-import { type ErrorCode, outageCodes, QuorateError } from '../../base/errors.js';
+import { type ErrorCode, outageCodes, QuorateError } from '../../base/errors.ts';
 
 /** The exit codes of `quorate`. Scripts rely on them. */
 export const exitCodes = {

@@ -2,8 +2,8 @@
  * The options that every command takes.
  */
 
-import { kind, readTargets } from './arguments.js';
-import { kindOf, type Values } from './parameters.js';
+import { kind, readTargets } from './arguments.ts';
+import { kindOf, type Values } from './parameters.ts';
 
 const targets = kindOf<readonly string[]>((text, { before }) =>
   readTargets(text, before as readonly string[] | undefined),

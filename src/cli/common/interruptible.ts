@@ -2,7 +2,7 @@
  * Lets Ctrl-C end a command of `quorate shell` while it awaits a call that takes no AbortSignal.
  */
 
-import { AbortWatch, abortReason } from '../../client/support/abort.js';
+import { AbortWatch, abortReason } from '../../client/support/abort.ts';
 
 /** The result of `work`; rejects with the signal's reason if that is aborted first. */
 export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {

@@ -3,13 +3,13 @@
  * token is never an argument, where other users of the machine could see it.
  */
 
-import type { ConnectOptions } from '../../client/options.js';
-import { ask } from '../../server/process/terminal.js';
-import { fileErrorText } from '../../transport/network/file-errors.js';
-import { readSmallFile } from '../../transport/network/small-file.js';
-import { defined } from './arguments.js';
-import { UsageError } from './error-text.js';
-import type { GlobalOptions } from './global-options.js';
+import type { ConnectOptions } from '../../client/options.ts';
+import { ask } from '../../server/process/terminal.ts';
+import { fileErrorText } from '../../transport/network/file-errors.ts';
+import { readSmallFile } from '../../transport/network/small-file.ts';
+import { defined } from './arguments.ts';
+import { UsageError } from './error-text.ts';
+import type { GlobalOptions } from './global-options.ts';
 
 /** Passwords that were typed, by user, so that `quorate shell` asks only once. */
 const typed = new Map<string, string>();

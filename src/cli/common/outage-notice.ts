@@ -4,10 +4,10 @@
  * more when it has ended.
  */
 
-import { printable } from '../../base/text/one-line.js';
-import type { Client } from '../../client/client.js';
-import { warn } from './context.js';
-import { describeError } from './error-text.js';
+import { printable } from '../../base/text/one-line.ts';
+import type { Client } from '../../client/client.ts';
+import { warn } from './context.ts';
+import { describeError } from './error-text.ts';
 
 /** Interval of the checks, milliseconds. */
 const askMillis = 3000;

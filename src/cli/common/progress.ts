@@ -4,7 +4,7 @@
  */
 
 import type { SingleBar } from 'cli-progress';
-import { sizeText } from '../../base/text/units.js';
+import { sizeText } from '../../base/text/units.ts';
 
 /**
  * Updates a progress bar.

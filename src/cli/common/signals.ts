@@ -6,8 +6,8 @@
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
-import { unlessThrown } from '../../base/errors.js';
-import { hasTerminal } from '../../server/process/terminal.js';
+import { unlessThrown } from '../../base/errors.ts';
+import { hasTerminal } from '../../server/process/terminal.ts';
 
 /** Signals that ask this process to end. */
 export const endSignals: readonly NodeJS.Signals[] = [

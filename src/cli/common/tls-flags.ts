@@ -3,10 +3,10 @@
  * etcd or ZooKeeper.
  */
 
-import { fileErrorText } from '../../transport/network/file-errors.js';
-import { readSmallFile } from '../../transport/network/small-file.js';
-import { defined } from './arguments.js';
-import { UsageError } from './error-text.js';
+import { fileErrorText } from '../../transport/network/file-errors.ts';
+import { readSmallFile } from '../../transport/network/small-file.ts';
+import { defined } from './arguments.ts';
+import { UsageError } from './error-text.ts';
 
 /** The file names that `--cacert`, `--cert` and `--key` give. */
 export interface TlsFlags {

@@ -3,12 +3,12 @@
  * them.
  */
 
-import { etcdVersion } from '../../api/etcd/etcd-version.js';
-import { QuorateError } from '../../base/errors.js';
-import { programVersion } from '../../server/program-version.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { UsageError } from '../common/error-text.js';
+import { etcdVersion } from '../../api/etcd/etcd-version.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { programVersion } from '../../server/program-version.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { UsageError } from '../common/error-text.ts';
 
 export const etcd = command({
   description: "start a server with etcd's flags and environment variables",
@@ -29,15 +29,15 @@ warning. For Quorate's other settings, use QUORATE_* variables.`,
     const { flags, warnings } = await translated(args, hasSecret).catch((error) => {
       throw error instanceof QuorateError ? new UsageError(error.message) : error;
     });
-    const { runServer } = await import('../../server/process/run.js');
+    const { runServer } = await import('../../server/process/run.ts');
     return runServer({ ...flags, secretFile, asEtcd: true }, warnings);
   },
 });
 
 async function translated(args: readonly string[], hasSecret: boolean) {
-  const { EtcdSettings } = await import('../../tools/migrate/etcd/etcd-settings.js');
-  const { translateEtcdFlags } = await import('../../tools/migrate/etcd/etcd-flags.js');
-  const { isUnclaimed, serverNameIn } = await import('../../server/data-directory/server-name.js');
+  const { EtcdSettings } = await import('../../tools/migrate/etcd/etcd-settings.ts');
+  const { translateEtcdFlags } = await import('../../tools/migrate/etcd/etcd-flags.ts');
+  const { isUnclaimed, serverNameIn } = await import('../../server/data-directory/server-name.ts');
   const environment = process.env;
   const given = new EtcdSettings(args, environment);
   const isEmpty = await isUnclaimed(given.directory);

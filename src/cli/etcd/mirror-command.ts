@@ -4,16 +4,16 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { printable } from '../../base/text/one-line.js';
-import type { SourceAddress } from '../../tools/migrate/etcd/etcd-source.js';
-import type { MirrorState } from '../../tools/migrate/etcd/mirror.js';
-import { kind, readName } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { warn } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { withOutageNotice } from '../common/outage-notice.js';
-import { kindOf } from '../common/parameters.js';
-import { type TlsFlags, tlsOf } from '../common/tls-flags.js';
+import { printable } from '../../base/text/one-line.ts';
+import type { SourceAddress } from '../../tools/migrate/etcd/etcd-source.ts';
+import type { MirrorState } from '../../tools/migrate/etcd/mirror.ts';
+import { kind, readName } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { warn } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { withOutageNotice } from '../common/outage-notice.ts';
+import { kindOf } from '../common/parameters.ts';
+import { type TlsFlags, tlsOf } from '../common/tls-flags.ts';
 
 /** Least time between two progress lines while the mirror stays in the same state, milliseconds. */
 const lineMillis = 2000;
@@ -40,7 +40,7 @@ export const mirror = command({
   async run({ overwrite = false, idle, untilReady = false, ...given }, context) {
     const from = await addressOf(given.from, given);
     const client = await context.connect();
-    const { mirror } = await import('../../tools/migrate/etcd/mirror.js');
+    const { mirror } = await import('../../tools/migrate/etcd/mirror.ts');
     let last = { state: '', line: '', at: 0 };
     const report = (now: MirrorState): boolean => {
       const isClosed = now.state === 'ready' && untilReady;

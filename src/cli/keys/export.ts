@@ -4,15 +4,15 @@
  * Invariants: all lines are of one revision. A file gets its name only when it is complete.
  */
 
-import { formatKeyLine } from '../../proto/client/key-lines.js';
-import { validateOutputFile } from '../backup/standard-streams.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { outputFlushed } from '../common/context.js';
-import { withProgress } from '../common/progress.js';
-import { counted } from '../text/folded.js';
-import { base64 } from '../text/printable.js';
-import { listedKeys, listedKeysOf } from './key-choice.js';
+import { formatKeyLine } from '../../proto/client/key-lines.ts';
+import { validateOutputFile } from '../backup/standard-streams.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { outputFlushed } from '../common/context.ts';
+import { withProgress } from '../common/progress.ts';
+import { counted } from '../text/folded.ts';
+import { base64 } from '../text/printable.ts';
+import { listedKeys, listedKeysOf } from './key-choice.ts';
 
 /** Lines are gathered up to this many characters for one write: the size of a pipe on Linux. */
 const chunkChars = 64 * 1024;
@@ -68,6 +68,6 @@ async function printAll(chunks: AsyncIterable<Uint8Array>): Promise<void> {
 }
 
 async function saveAll(parts: AsyncIterable<Uint8Array>, file: string): Promise<void> {
-  const { saveFile } = await import('../../tools/backup/save-file.js');
+  const { saveFile } = await import('../../tools/backup/save-file.ts');
   await saveFile(file, { parts, check: () => {} });
 }

@@ -8,21 +8,21 @@
 
 import { createReadStream, statSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
-import { hasCode } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { Client } from '../../client/client.js';
-import type { KeyAction, Transaction } from '../../client/types/key-shapes.js';
-import { batchesOf } from '../../proto/client/key-batches.js';
-import { type FileKey, KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
-import type { KeyLine } from '../../proto/client/key-lines.js';
-import { heldFence, kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import type { CommandContext } from '../common/context.js';
-import { oneOf, type Values } from '../common/parameters.js';
-import { withProgress } from '../common/progress.js';
-import { counted } from '../text/folded.js';
-import { redirectedInput } from '../text/input.js';
-import { base64 } from '../text/printable.js';
+import { hasCode } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { Client } from '../../client/client.ts';
+import type { KeyAction, Transaction } from '../../client/types/key-shapes.ts';
+import { batchesOf } from '../../proto/client/key-batches.ts';
+import { type FileKey, KeyFileError, readKeyFile } from '../../proto/client/key-file.ts';
+import type { KeyLine } from '../../proto/client/key-lines.ts';
+import { heldFence, kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import type { CommandContext } from '../common/context.ts';
+import { oneOf, type Values } from '../common/parameters.ts';
+import { withProgress } from '../common/progress.ts';
+import { counted } from '../text/folded.ts';
+import { redirectedInput } from '../text/input.ts';
+import { base64 } from '../text/printable.ts';
 
 /**
  * Time limit of a transaction without --timeout, milliseconds: a failover must not end an import.

@@ -4,13 +4,13 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import type { Keys } from '../../client/types/key-shapes.js';
-import { defined, emptyText, kind } from '../common/arguments.js';
-import { UsageError } from '../common/error-text.js';
-import { type Kind, kindOf, type Values } from '../common/parameters.js';
-import { argumentBytes } from '../text/argument-bytes.js';
-import { keyOf, shownKey } from '../text/notation.js';
-import { jsonBytes } from '../text/printable.js';
+import type { Keys } from '../../client/types/key-shapes.ts';
+import { defined, emptyText, kind } from '../common/arguments.ts';
+import { UsageError } from '../common/error-text.ts';
+import { type Kind, kindOf, type Values } from '../common/parameters.ts';
+import { argumentBytes } from '../text/argument-bytes.ts';
+import { keyOf, shownKey } from '../text/notation.ts';
+import { jsonBytes } from '../text/printable.ts';
 
 /** The keys of a command: one key, all with a prefix, or a range that excludes its end. */
 export type Choice =

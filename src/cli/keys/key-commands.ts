@@ -2,18 +2,18 @@
  * `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
  */
 
-import { hasMoreItems } from '../../base/encoding/json-text.js';
-import { CommandError } from '../../base/errors.js';
-import { formatLeaseId } from '../../base/lease-id.js';
-import { commandBytesMax } from '../../base/limits.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { Client } from '../../client/client.js';
+import { hasMoreItems } from '../../base/encoding/json-text.ts';
+import { CommandError } from '../../base/errors.ts';
+import { formatLeaseId } from '../../base/lease-id.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { Client } from '../../client/client.ts';
 import type {
   KeyEvent,
   RangeRead,
   Transaction,
   WatchedRevision,
-} from '../../client/types/key-shapes.js';
+} from '../../client/types/key-shapes.ts';
 import {
   consistencyOf,
   defined,
@@ -22,17 +22,17 @@ import {
   idempotency,
   kind,
   readLeaseId,
-} from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { withOutageNotice } from '../common/outage-notice.js';
-import { oneOf } from '../common/parameters.js';
-import { counted } from '../text/folded.js';
-import { dataOptions, fileBytes, givenData } from '../text/input.js';
-import { shownData, shownKey } from '../text/notation.js';
-import { jsonBytes } from '../text/printable.js';
-import { table } from '../text/table.js';
+} from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { withOutageNotice } from '../common/outage-notice.ts';
+import { oneOf } from '../common/parameters.ts';
+import { counted } from '../text/folded.ts';
+import { dataOptions, fileBytes, givenData } from '../text/input.ts';
+import { shownData, shownKey } from '../text/notation.ts';
+import { jsonBytes } from '../text/printable.ts';
+import { table } from '../text/table.ts';
 import {
   choice,
   choiceOf,
@@ -43,7 +43,7 @@ import {
   listedKeysOf,
   noneText,
   nothingChosen,
-} from './key-choice.js';
+} from './key-choice.ts';
 
 type KeyValue = RangeRead['keys'][number];
 

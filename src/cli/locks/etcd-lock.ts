@@ -6,12 +6,12 @@
  * Quorate's own locks have other keys. So a name must be used in only one of the two ways.
  */
 
-import { CommandError, hasCode, QuorateError } from '../../base/errors.js';
-import { byteText } from '../../base/text/byte-text.js';
-import type { Client } from '../../client/client.js';
-import { FirstAbort, until } from '../../client/support/abort.js';
-import type { CallOptions, Fence, LockOptions } from '../../client/types/calls.js';
-import type { WatchedRevision } from '../../client/types/key-shapes.js';
+import { CommandError, hasCode, QuorateError } from '../../base/errors.ts';
+import { byteText } from '../../base/text/byte-text.ts';
+import type { Client } from '../../client/client.ts';
+import { FirstAbort, until } from '../../client/support/abort.ts';
+import type { CallOptions, Fence, LockOptions } from '../../client/types/calls.ts';
+import type { WatchedRevision } from '../../client/types/key-shapes.ts';
 
 /** A lock or a leadership that this process holds, of either kind. */
 export interface Held extends Fence, AsyncDisposable {

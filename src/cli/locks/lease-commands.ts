@@ -3,14 +3,14 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { CommandError } from '../../base/errors.js';
-import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
-import { consistencyOf, freshness, kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { outputFlushed, print, printJson } from '../common/context.js';
-import { counted } from '../text/folded.js';
-import { shownKey } from '../text/notation.js';
-import { jsonBytes } from '../text/printable.js';
+import { CommandError } from '../../base/errors.ts';
+import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.ts';
+import { consistencyOf, freshness, kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { outputFlushed, print, printJson } from '../common/context.ts';
+import { counted } from '../text/folded.ts';
+import { shownKey } from '../text/notation.ts';
+import { jsonBytes } from '../text/printable.ts';
 
 /** A lease is renewed this many times within its time to live. */
 const keepaliveShare = 3;

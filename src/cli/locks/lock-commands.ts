@@ -4,28 +4,28 @@
  * waiters, and `--release` takes the lock away from its holder.
  */
 
-import { CommandError, QuorateError } from '../../base/errors.js';
-import { formatLeaseId } from '../../base/lease-id.js';
-import { leaseTtlMillisDefault } from '../../base/limits.js';
-import { printable } from '../../base/text/one-line.js';
-import type { Client } from '../../client/client.js';
-import { processName } from '../../client/process-name.js';
-import { until } from '../../client/support/abort.js';
-import type { Leader, LockOptions } from '../../client/types/calls.js';
-import { Guard } from '../../tools/guard/guard.js';
-import { fenceEnvironment, kind, passable } from '../common/arguments.js';
-import { ChildCommand, lookUp } from '../common/child-command.js';
-import { command } from '../common/command.js';
-import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { withOutageNotice } from '../common/outage-notice.js';
-import type { Values } from '../common/parameters.js';
-import { exitCodeFor, isService, onEndSignals } from '../common/signals.js';
-import { argumentBytes } from '../text/argument-bytes.js';
-import { shownData } from '../text/notation.js';
-import { jsonBytes } from '../text/printable.js';
-import { table } from '../text/table.js';
-import { type Held, refuseOtherKind, takeEtcdLock } from './etcd-lock.js';
+import { CommandError, QuorateError } from '../../base/errors.ts';
+import { formatLeaseId } from '../../base/lease-id.ts';
+import { leaseTtlMillisDefault } from '../../base/limits.ts';
+import { printable } from '../../base/text/one-line.ts';
+import type { Client } from '../../client/client.ts';
+import { processName } from '../../client/process-name.ts';
+import { until } from '../../client/support/abort.ts';
+import type { Leader, LockOptions } from '../../client/types/calls.ts';
+import { Guard } from '../../tools/guard/guard.ts';
+import { fenceEnvironment, kind, passable } from '../common/arguments.ts';
+import { ChildCommand, lookUp } from '../common/child-command.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { withOutageNotice } from '../common/outage-notice.ts';
+import type { Values } from '../common/parameters.ts';
+import { exitCodeFor, isService, onEndSignals } from '../common/signals.ts';
+import { argumentBytes } from '../text/argument-bytes.ts';
+import { shownData } from '../text/notation.ts';
+import { jsonBytes } from '../text/printable.ts';
+import { table } from '../text/table.ts';
+import { type Held, refuseOtherKind, takeEtcdLock } from './etcd-lock.ts';
 
 const holdOptions = {
   '--ttl <time>': kind.age('time until others can take over if this process fails; at least 1s', {

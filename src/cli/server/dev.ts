@@ -2,9 +2,9 @@
  * `quorate dev`: runs a cluster on this machine for trying things out.
  */
 
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { killLeader } from './kill-leader.js';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { killLeader } from './kill-leader.ts';
 
 export const dev = command({
   description: 'start a cluster on this machine, to try things out',
@@ -20,7 +20,7 @@ export const dev = command({
   async run(given, { options: { secretFile } }) {
     // The servers are child processes, and get the secret file through the environment.
     if (secretFile !== undefined) process.env['QUORATE_SECRET_FILE'] = secretFile;
-    const { runLocalCluster } = await import('./local-cluster.js');
+    const { runLocalCluster } = await import('./local-cluster.ts');
     return runLocalCluster(given);
   },
 });

@@ -3,14 +3,14 @@
  * to do. It reads the relevant options of `quorate start`, from the same sources.
  */
 
-import { CommandError } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import { settings } from '../../server/settings/settings.js';
-import { kind, readName } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { namedTargets } from '../common/context.js';
-import { counted, folded } from '../text/folded.js';
-import { givenFlags, optionOf } from './start.js';
+import { CommandError } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { settings } from '../../server/settings/settings.ts';
+import { kind, readName } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { namedTargets } from '../common/context.ts';
+import { counted, folded } from '../text/folded.ts';
+import { givenFlags, optionOf } from './start.ts';
 
 /**
  * The server settings that `doctor` takes as flags, because they matter most to its checks. Other
@@ -38,7 +38,7 @@ export const doctor = command({
     }
   },
   async run(_given, { options, report }, parser) {
-    const { examine } = await import('../../tools/doctor/doctor.js');
+    const { examine } = await import('../../tools/doctor/doctor.ts');
     let problems = 0;
     const addresses = await namedTargets(options);
     for await (const found of examine(givenFlags(parser), addresses)) {

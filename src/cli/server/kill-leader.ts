@@ -9,10 +9,10 @@
 
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { CommandError, unlessThrown } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import { command } from '../common/command.js';
-import { type CommandContext, print } from '../common/context.js';
+import { CommandError, unlessThrown } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, print } from '../common/context.ts';
 
 /** What each process has open, by its id: paths, and TCP connections as `HOST:PORT->HOST:PORT`. */
 export type OpenFiles = ReadonlyMap<number, readonly string[]>;

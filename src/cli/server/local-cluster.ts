@@ -10,14 +10,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { CommandError, hasCode } from '../../base/errors.js';
-import { defaultTargets, localTargets } from '../../client/default-targets.js';
-import { isOwnAccountHidden } from '../../server/auth/local-accounts.js';
-import { ownProgram } from '../../server/own-program.js';
-import { checkPort } from '../../server/process/port-check.js';
-import { print, secretOf } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { endSignals } from '../common/signals.js';
+import { CommandError, hasCode } from '../../base/errors.ts';
+import { defaultTargets, localTargets } from '../../client/default-targets.ts';
+import { isOwnAccountHidden } from '../../server/auth/local-accounts.ts';
+import { ownProgram } from '../../server/own-program.ts';
+import { checkPort } from '../../server/process/port-check.ts';
+import { print, secretOf } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { endSignals } from '../common/signals.ts';
 
 const host = '127.0.0.1';
 const portDefault = 5555;
@@ -179,7 +179,7 @@ class LocalCluster {
    * authentication is on, its denial proves that too: a server catches up before it denies.
    */
   async #statusWithLeader() {
-    const { connect } = await import('../../client/connect.js');
+    const { connect } = await import('../../client/connect.ts');
     const targets = this.#addresses;
     await using client = await connect({
       targets,

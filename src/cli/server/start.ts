@@ -9,11 +9,11 @@ import {
   settingGroups,
   settingName,
   withoutLinks,
-} from '../../server/settings/settings.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { UsageError } from '../common/error-text.js';
-import type { GlobalOptions } from '../common/global-options.js';
+} from '../../server/settings/settings.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { UsageError } from '../common/error-text.ts';
+import type { GlobalOptions } from '../common/global-options.ts';
 
 export const start = command({
   description: 'start a server, which creates a cluster or joins one',
@@ -42,7 +42,7 @@ or finds for this account. With --open it has none, and lets anyone in.`,
     }
   },
   async run(_given, _context, parser) {
-    const { runServer } = await import('../../server/process/run.js');
+    const { runServer } = await import('../../server/process/run.ts');
     return runServer(givenFlags(parser));
   },
 });

@@ -4,15 +4,15 @@
  * it was written.
  */
 
-import { CommandError } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import { sizeText } from '../../base/text/units.js';
-import type { Finding } from '../../tools/verify/verify.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { print, printJson } from '../common/context.js';
-import { withProgress } from '../common/progress.js';
-import { counted } from '../text/folded.js';
+import { CommandError } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { sizeText } from '../../base/text/units.ts';
+import type { Finding } from '../../tools/verify/verify.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { print, printJson } from '../common/context.ts';
+import { withProgress } from '../common/progress.ts';
+import { counted } from '../text/folded.ts';
 
 const parameters = { '<data-dir>': kind.name('data directory of a stopped server') };
 
@@ -22,7 +22,7 @@ export const inspect = command({
   parameters,
   examples: ['inspect data/server1', 'inspect data/server1 | tail -n 3'],
   async run({ dataDir }) {
-    const { inspectDirectory } = await import('../../tools/verify/inspect.js');
+    const { inspectDirectory } = await import('../../tools/verify/inspect.ts');
     const isSound = await inspectDirectory(dataDir, printJson);
     if (!isSound)
       throw new CommandError(`the log in ${dataDir} is damaged: see the objects of type damage`);
@@ -38,7 +38,7 @@ export const verify = command({
   parameters,
   examples: ['verify data/server1', 'verify data/server1 --json'],
   async run({ dataDir: path }, { json, report }) {
-    const { verifyDirectory } = await import('../../tools/verify/verify.js');
+    const { verifyDirectory } = await import('../../tools/verify/verify.ts');
     const verified = await withProgress('verified', (progress, removeBar) => {
       const found = (finding: Finding): void => {
         removeBar();

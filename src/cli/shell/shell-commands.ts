@@ -6,21 +6,21 @@
  */
 
 import type { Command } from 'commander';
-import { CommandError, hasCode } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import type { Lock } from '../../client/calls/lock-calls.js';
-import type { Client } from '../../client/client.js';
-import { heldFence, readName, readTargets } from '../common/arguments.js';
-import { outputFlushed, print, type ShellSide } from '../common/context.js';
-import { describeError, type Ending, exitCodes, UsageError } from '../common/error-text.js';
-import type { GlobalOptions } from '../common/global-options.js';
-import { unlessAborted } from '../common/interruptible.js';
-import { runCommandLine, suggest } from '../common/usage.js';
-import { refuseOtherKind } from '../locks/etcd-lock.js';
-import { streamOption } from '../streams/read.js';
-import { argumentBytes } from '../text/argument-bytes.js';
-import { shownData } from '../text/notation.js';
-import { terminalText } from '../text/printable.js';
+import { CommandError, hasCode } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import type { Lock } from '../../client/calls/lock-calls.ts';
+import type { Client } from '../../client/client.ts';
+import { heldFence, readName, readTargets } from '../common/arguments.ts';
+import { outputFlushed, print, type ShellSide } from '../common/context.ts';
+import { describeError, type Ending, exitCodes, UsageError } from '../common/error-text.ts';
+import type { GlobalOptions } from '../common/global-options.ts';
+import { unlessAborted } from '../common/interruptible.ts';
+import { runCommandLine, suggest } from '../common/usage.ts';
+import { refuseOtherKind } from '../locks/etcd-lock.ts';
+import { streamOption } from '../streams/read.ts';
+import { argumentBytes } from '../text/argument-bytes.ts';
+import { shownData } from '../text/notation.ts';
+import { terminalText } from '../text/printable.ts';
 
 /** The key of the store that the shell's commands `write`, `value` and `guess` use. */
 const guessedKey = 'value';

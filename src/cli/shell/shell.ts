@@ -8,12 +8,12 @@ import { appendFileSync, createReadStream, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
-import { credentialsOf, openClient, print } from '../common/context.js';
-import { exitCodes } from '../common/error-text.js';
-import type { GlobalOptions } from '../common/global-options.js';
-import { textOfBytes } from '../text/argument-bytes.js';
-import { lines } from '../text/input.js';
-import { ShellCommands, type ShellDeps } from './shell-commands.js';
+import { credentialsOf, openClient, print } from '../common/context.ts';
+import { exitCodes } from '../common/error-text.ts';
+import type { GlobalOptions } from '../common/global-options.ts';
+import { textOfBytes } from '../text/argument-bytes.ts';
+import { lines } from '../text/input.ts';
+import { ShellCommands, type ShellDeps } from './shell-commands.ts';
 
 const historyLinesMax = 1000;
 

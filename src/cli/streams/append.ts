@@ -7,15 +7,15 @@
  */
 
 import { fstatSync } from 'node:fs';
-import type { AppendOptions, AppendResult } from '../../client/types/calls.js';
-import { defined, heldFence, idempotency, kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { type CommandContext, print, printJson, timeLimitOf } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import type { Values } from '../common/parameters.js';
-import { withProgress } from '../common/progress.js';
-import { textOfBytes } from '../text/argument-bytes.js';
-import { counted } from '../text/folded.js';
+import type { AppendOptions, AppendResult } from '../../client/types/calls.ts';
+import { defined, heldFence, idempotency, kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, print, printJson, timeLimitOf } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import type { Values } from '../common/parameters.ts';
+import { withProgress } from '../common/progress.ts';
+import { textOfBytes } from '../text/argument-bytes.ts';
+import { counted } from '../text/folded.ts';
 import {
   dataOptions,
   givenData,
@@ -23,9 +23,9 @@ import {
   isStandardInput,
   lines,
   standardInput,
-} from '../text/input.js';
-import { dataOf } from '../text/notation.js';
-import { streamTo } from './read.js';
+} from '../text/input.ts';
+import { dataOf } from '../text/notation.ts';
+import { streamTo } from './read.ts';
 
 /** Limits for the appends in flight: enough records to fill every batch, and a number of bytes. */
 const inFlightRecordsMax = 4096;

@@ -3,11 +3,11 @@
  * dead letters.
  */
 
-import { printable } from '../../base/text/one-line.js';
-import { consistencyOf, freshness, kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { print, printJson } from '../common/context.js';
-import { table } from '../text/table.js';
+import { printable } from '../../base/text/one-line.ts';
+import { consistencyOf, freshness, kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { print, printJson } from '../common/context.ts';
+import { table } from '../text/table.ts';
 
 const streamName = { '<stream>': kind.name('name of the stream') };
 const groupName = { ...streamName, '<group>': kind.name('name of the group') };

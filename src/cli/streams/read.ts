@@ -3,14 +3,14 @@
  * direction, or as they arrive.
  */
 
-import { printable } from '../../base/text/one-line.js';
-import type { FollowOptions, ReadOptions, ReadResult } from '../../client/types/calls.js';
-import { consistencyOf, defined, freshness, kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { type CommandContext, outputFlushed, print, printJson } from '../common/context.js';
-import { withOutageNotice } from '../common/outage-notice.js';
-import { shownData } from '../text/notation.js';
-import { jsonBytes } from '../text/printable.js';
+import { printable } from '../../base/text/one-line.ts';
+import type { FollowOptions, ReadOptions, ReadResult } from '../../client/types/calls.ts';
+import { consistencyOf, defined, freshness, kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, outputFlushed, print, printJson } from '../common/context.ts';
+import { withOutageNotice } from '../common/outage-notice.ts';
+import { shownData } from '../text/notation.ts';
+import { jsonBytes } from '../text/printable.ts';
 
 /** A record to print. `stream` is set only when a prefix is followed. */
 type StreamRecord = ReadResult['records'][number] & { readonly stream?: string };

@@ -3,16 +3,16 @@
  * retention. Each change prints the new state of the stream.
  */
 
-import { invalidInput } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import { formatDuration } from '../../base/text/units.js';
-import type { StreamsResult } from '../../client/types/calls.js';
-import { consistencyOf, defined, freshness, kind, readSize } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { outputFlushed, print, printJson } from '../common/context.js';
-import { kindOf } from '../common/parameters.js';
-import { labelled } from '../text/folded.js';
-import { table } from '../text/table.js';
+import { invalidInput } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { formatDuration } from '../../base/text/units.ts';
+import type { StreamsResult } from '../../client/types/calls.ts';
+import { consistencyOf, defined, freshness, kind, readSize } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { outputFlushed, print, printJson } from '../common/context.ts';
+import { kindOf } from '../common/parameters.ts';
+import { labelled } from '../text/folded.ts';
+import { table } from '../text/table.ts';
 
 type NamedStream = StreamsResult['streams'][number];
 type State = NamedStream['state'];

@@ -6,22 +6,22 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { CommandError } from '../../base/errors.js';
+import { CommandError } from '../../base/errors.ts';
 import {
   ackTimeoutMillisDefault,
   deliveriesMaxDefault,
   leaseTtlMillisDefault,
-} from '../../base/limits.js';
-import type { ConsumeOptions, Job } from '../../client/types/group-shapes.js';
-import { Guard } from '../../tools/guard/guard.js';
-import { kind, passable, readCount } from '../common/arguments.js';
-import { ChildCommand, lookUp, notFound } from '../common/child-command.js';
-import { command } from '../common/command.js';
-import { type CommandContext, printJson, warn } from '../common/context.js';
-import { exitCodes } from '../common/error-text.js';
-import { withOutageNotice } from '../common/outage-notice.js';
-import { kindOf, type Values } from '../common/parameters.js';
-import { onEndSignals } from '../common/signals.js';
+} from '../../base/limits.ts';
+import type { ConsumeOptions, Job } from '../../client/types/group-shapes.ts';
+import { Guard } from '../../tools/guard/guard.ts';
+import { kind, passable, readCount } from '../common/arguments.ts';
+import { ChildCommand, lookUp, notFound } from '../common/child-command.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, printJson, warn } from '../common/context.ts';
+import { exitCodes } from '../common/error-text.ts';
+import { withOutageNotice } from '../common/outage-notice.ts';
+import { kindOf, type Values } from '../common/parameters.ts';
+import { onEndSignals } from '../common/signals.ts';
 
 const seqOrEnd = kindOf<number | 'end'>((text) => {
   if (text === 'end') return text;

@@ -7,9 +7,9 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { unlessThrown } from '../../base/errors.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import { UsageError } from '../common/error-text.js';
+import { unlessThrown } from '../../base/errors.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import { UsageError } from '../common/error-text.ts';
 
 const surrogateBase = 0xdc00;
 

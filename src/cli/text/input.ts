@@ -5,15 +5,15 @@
  */
 
 import { createReadStream, fstatSync } from 'node:fs';
-import { CommandError } from '../../base/errors.js';
-import { commandBytesMax } from '../../base/limits.js';
-import { splitLines } from '../../base/text/lines.js';
-import { type DataArgument, kind } from '../common/arguments.js';
-import type { CommandContext } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import type { Values } from '../common/parameters.js';
-import { argumentBytes, textOfBytes } from './argument-bytes.js';
-import { dataOf } from './notation.js';
+import { CommandError } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { splitLines } from '../../base/text/lines.ts';
+import { type DataArgument, kind } from '../common/arguments.ts';
+import type { CommandContext } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import type { Values } from '../common/parameters.ts';
+import { argumentBytes, textOfBytes } from './argument-bytes.ts';
+import { dataOf } from './notation.ts';
 
 /** Bytes as they arrive. */
 export type Input = AsyncIterable<Uint8Array>;

@@ -8,11 +8,11 @@
  * `dataOf` return these bytes.
  */
 
-import { unlessThrown } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import { UsageError } from '../common/error-text.js';
-import { argumentBytes } from './argument-bytes.js';
+import { unlessThrown } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import { UsageError } from '../common/error-text.ts';
+import { argumentBytes } from './argument-bytes.ts';
 
 const mark = 'base64:';
 

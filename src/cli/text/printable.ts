@@ -4,9 +4,9 @@
  * a field whose name ends with `Base64`. Keys and values for people are in notation.ts.
  */
 
-import { printableLines } from '../../base/text/one-line.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { Base64 } from '../../proto/client/key-lines.js';
+import { printableLines } from '../../base/text/one-line.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { Base64 } from '../../proto/client/key-lines.ts';
 
 /**
  * Formats data for a terminal: text keeps its line breaks, except a final one; other bytes are

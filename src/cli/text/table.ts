@@ -2,7 +2,7 @@
  * Tables for people: no colours, no frame, columns two spaces apart, so that they can be piped too.
  */
 
-import { printable } from '../../base/text/one-line.js';
+import { printable } from '../../base/text/one-line.ts';
 
 /** Text in which each character takes one column of a terminal. */
 const narrow = /^[ -~]*$/;

@@ -4,13 +4,13 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { printable } from '../../base/text/one-line.js';
-import { kind } from '../common/arguments.js';
-import { secretOfCluster } from '../common/cluster-secret.js';
-import { command } from '../common/command.js';
-import { print, printJson } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { kindOf } from '../common/parameters.js';
+import { printable } from '../../base/text/one-line.ts';
+import { kind } from '../common/arguments.ts';
+import { secretOfCluster } from '../common/cluster-secret.ts';
+import { command } from '../common/command.ts';
+import { print, printJson } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { kindOf } from '../common/parameters.ts';
 
 const daysMax = 36_500;
 
@@ -34,7 +34,7 @@ const create = command({
   async run({ name, days, dir }, { options, json }) {
     const secret = await secretOfCluster(options);
     if (days > daysMax) throw new UsageError(`--days is at most ${daysMax}`);
-    const { writeClientFiles } = await import('../../server/auth/own-certificates.js');
+    const { writeClientFiles } = await import('../../server/auth/own-certificates.ts');
     const files = writeClientFiles(secret, { name, directory: dir, days });
     if (json) return printJson(files);
     print(`serial number ${files.serial}, for quorate cert revoke`);
@@ -49,7 +49,7 @@ const ca = command({
   examples: ['cert ca > ca.crt'],
   async run(_given, { options, report }) {
     const secret = await secretOfCluster(options);
-    const { authorityFile } = await import('../../server/auth/own-certificates.js');
+    const { authorityFile } = await import('../../server/auth/own-certificates.ts');
     const ca = authorityFile(secret);
     report({ ca }, ca.trimEnd());
   },
@@ -60,7 +60,7 @@ const crl = command({
   examples: ['cert crl > revoked.crl'],
   async run(_given, { options, report }) {
     const secret = await secretOfCluster(options);
-    const { revocationLists } = await import('../../server/auth/own-certificates.js');
+    const { revocationLists } = await import('../../server/auth/own-certificates.ts');
     const crl = revocationLists(secret, []);
     report({ crl }, crl.trimEnd());
   },
@@ -75,7 +75,7 @@ const revoke = command({
   examples: ['cert revoke ann.crt --crl revoked.crl'],
   async run({ file, crl }, { options, report }) {
     const secret = await secretOfCluster(options);
-    const { revokeClient } = await import('../../server/auth/own-certificates.js');
+    const { revokeClient } = await import('../../server/auth/own-certificates.ts');
     const serial = revokeClient(secret, file, crl);
     const todo = 'copy it to the client-crl-file of every server';
     report({ serial, crl }, printable(`${crl} now lists ${serial}: ${todo}`));

@@ -3,28 +3,28 @@
  * other users of the machine could see it, and only its hash leaves this process.
  */
 
-import { CommandError, hasCode } from '../../base/errors.js';
-import { passwordBytesMax } from '../../base/limits.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { printable } from '../../base/text/one-line.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { Client } from '../../client/client.js';
-import { spaces } from '../../state/commands/auth-commands.js';
+import { CommandError, hasCode } from '../../base/errors.ts';
+import { passwordBytesMax } from '../../base/limits.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { Client } from '../../client/client.ts';
+import { spaces } from '../../state/commands/auth-commands.ts';
 import {
   type Names,
   namesOfRange,
   permissionKinds,
   rangeOfNames,
   validateNames,
-} from '../../state/commands/permission-names.js';
-import { kind, readSize } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { type CommandContext, print, printJson } from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { kindOf, oneOf, type Values } from '../common/parameters.js';
-import { fileBytes } from '../text/input.js';
-import { keyOf, shownKey } from '../text/notation.js';
-import { table } from '../text/table.js';
+} from '../../state/commands/permission-names.ts';
+import { kind, readSize } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { type CommandContext, print, printJson } from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { kindOf, oneOf, type Values } from '../common/parameters.ts';
+import { fileBytes } from '../text/input.ts';
+import { keyOf, shownKey } from '../text/notation.ts';
+import { table } from '../text/table.ts';
 
 type Change = Parameters<Client['changeAuth']>[0];
 type Report = Awaited<ReturnType<Client['auth']>>;
@@ -235,7 +235,7 @@ async function withPassword(
   file?: string,
 ): Promise<void> {
   const { randomBytes } = await import('node:crypto');
-  const { BcryptThread, bcryptCostDefault } = await import('../../server/auth/bcrypt-thread.js');
+  const { BcryptThread, bcryptCostDefault } = await import('../../server/auth/bcrypt-thread.ts');
   const password = file === undefined ? randomBytes(16).toString('hex') : await read(context, file);
   const hash = await new Promise<string>((resolve, reject) => {
     new BcryptThread().hash(password, bcryptCostDefault, (result) => {
@@ -275,7 +275,7 @@ async function enable(context: CommandContext): Promise<void> {
   await change(context, { $case: 'grantRole', value: { user: 'root', role: 'root' } });
   await change(context, { $case: 'enable', value: {} });
   const { address } = await context.connect();
-  const { greetAll } = await import('../../transport/network/greeting.js');
+  const { greetAll } = await import('../../transport/network/greeting.ts');
   const [server] = await greetAll(address === null ? [] : [address], nodeClock);
   if (server?.greeting?.isOpen !== true) return;
   process.stderr.write('without a secret, anyone can join the cluster: see quorate secret new\n');

@@ -3,16 +3,16 @@
  */
 
 import { tmpdir } from 'node:os';
-import { formatZooKeeperId } from '../../base/lease-id.js';
-import type { Store } from '../../base/store.js';
-import { printable } from '../../base/text/one-line.js';
-import type { ZooKeeperSummary } from '../../tools/migrate/zookeeper/zookeeper-files.js';
-import { saverOf, startLines, warnOfClock } from '../backup/snapshot.js';
-import { kind } from '../common/arguments.js';
-import { command } from '../common/command.js';
-import { print, printJson } from '../common/context.js';
-import { withProgress } from '../common/progress.js';
-import { counted } from '../text/folded.js';
+import { formatZooKeeperId } from '../../base/lease-id.ts';
+import type { Store } from '../../base/store.ts';
+import { printable } from '../../base/text/one-line.ts';
+import type { ZooKeeperSummary } from '../../tools/migrate/zookeeper/zookeeper-files.ts';
+import { saverOf, startLines, warnOfClock } from '../backup/snapshot.ts';
+import { kind } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
+import { print, printJson } from '../common/context.ts';
+import { withProgress } from '../common/progress.ts';
+import { counted } from '../text/folded.ts';
 
 /** The command `zk import`: creates the data directory of a new cluster from ZooKeeper's data. */
 export const importZnodes = command({
@@ -28,10 +28,10 @@ export const importZnodes = command({
   },
   examples: ['zk import /var/lib/zookeeper'],
   async run({ dataDir: directory, ...flags }, { json }) {
-    const { importZooKeeper } = await import('../../tools/migrate/zookeeper/zookeeper-import.js');
-    const { restoreFrom } = await import('../../tools/backup/restore-backup.js');
-    const { ImportRows } = await import('../../tools/migrate/import-rows.js');
-    const { withStoreIn } = await import('../../tools/temporary-store.js');
+    const { importZooKeeper } = await import('../../tools/migrate/zookeeper/zookeeper-import.ts');
+    const { restoreFrom } = await import('../../tools/backup/restore-backup.ts');
+    const { ImportRows } = await import('../../tools/migrate/import-rows.ts');
+    const { withStoreIn } = await import('../../tools/temporary-store.ts');
     const read = async (store: Store) => {
       const rows = new ImportRows(store);
       const { summary: from, machine } = await importZooKeeper({ ...flags, directory }, rows);
@@ -60,7 +60,7 @@ export const exportZnodes = command({
   examples: ['zk export back', 'zk export back --data data/server1'],
   async run({ dataDir: directory, data }, context) {
     const save = await saverOf(context, data);
-    const { exportZooKeeper } = await import('../../tools/migrate/zookeeper/zookeeper-export.js');
+    const { exportZooKeeper } = await import('../../tools/migrate/zookeeper/zookeeper-export.ts');
     const summary = await withProgress('exported', (reported) =>
       exportZooKeeper(directory, (backup) => save(backup, reported), reported),
     );

@@ -4,13 +4,13 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { CommandError } from '../../base/errors.js';
-import { formatZooKeeperId } from '../../base/lease-id.js';
-import { printable } from '../../base/text/one-line.js';
-import { ZnodeError } from '../../tools/migrate/zookeeper/znode-error.js';
-import type { ZooKeeperClient } from '../../tools/migrate/zookeeper/zookeeper-client.js';
-import { kind, readName, readWhole } from '../common/arguments.js';
-import { command } from '../common/command.js';
+import { CommandError } from '../../base/errors.ts';
+import { formatZooKeeperId } from '../../base/lease-id.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { ZnodeError } from '../../tools/migrate/zookeeper/znode-error.ts';
+import type { ZooKeeperClient } from '../../tools/migrate/zookeeper/zookeeper-client.ts';
+import { kind, readName, readWhole } from '../common/arguments.ts';
+import { command } from '../common/command.ts';
 import {
   type CommandContext,
   checkedTargets,
@@ -18,14 +18,14 @@ import {
   printJson,
   targetsOf,
   timeLimitOf,
-} from '../common/context.js';
-import { UsageError } from '../common/error-text.js';
-import { kindOf } from '../common/parameters.js';
-import { type TlsFlags, tlsOf } from '../common/tls-flags.js';
-import { counted } from '../text/folded.js';
-import { dataOptions, givenData } from '../text/input.js';
-import { jsonBytes } from '../text/printable.js';
-import { exportZnodes, importZnodes } from './zk-migration.js';
+} from '../common/context.ts';
+import { UsageError } from '../common/error-text.ts';
+import { kindOf } from '../common/parameters.ts';
+import { type TlsFlags, tlsOf } from '../common/tls-flags.ts';
+import { counted } from '../text/folded.ts';
+import { dataOptions, givenData } from '../text/input.ts';
+import { jsonBytes } from '../text/printable.ts';
+import { exportZnodes, importZnodes } from './zk-migration.ts';
 
 const anyVersion = -1;
 
@@ -174,9 +174,9 @@ async function withSession<T>(
   if (ownOptions.clusterId !== undefined) {
     throw new UsageError("ZooKeeper's protocol has no cluster id: omit --cluster-id");
   }
-  const { loginOf } = await import('../common/login.js');
-  const { unlessAborted } = await import('../common/interruptible.js');
-  const { ZooKeeperClient } = await import('../../tools/migrate/zookeeper/zookeeper-client.js');
+  const { loginOf } = await import('../common/login.ts');
+  const { unlessAborted } = await import('../common/interruptible.ts');
+  const { ZooKeeperClient } = await import('../../tools/migrate/zookeeper/zookeeper-client.ts');
   const tls = await tlsOf(flags);
   // Only an explicit --user logs in, not QUORATE_USER or the shell's user: without TLS, ZooKeeper's
   // protocol sends the password as plain text.

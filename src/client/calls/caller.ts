@@ -4,16 +4,16 @@
  * its result.
  */
 
-import { type ErrorCode, invalidInput, QuorateError } from '../../base/errors.js';
-import { commandBytesMax } from '../../base/limits.js';
-import { transmissionMillis } from '../../base/transmission-time.js';
-import { type ApiMethod, callOf, type EncodedCall } from '../../proto/client/api.js';
-import type { Consistency } from '../../proto/client/client-messages.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
-import { lengthOf, type SharedRecord } from '../connection/backlog.js';
-import type { RequestLimits } from '../connection/requests.js';
-import type { ClientCore } from '../core.js';
-import type { CallOptions } from '../types/calls.js';
+import { type ErrorCode, invalidInput, QuorateError } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { transmissionMillis } from '../../base/transmission-time.ts';
+import { type ApiMethod, callOf, type EncodedCall } from '../../proto/client/api.ts';
+import type { Consistency } from '../../proto/client/client-messages.ts';
+import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import { lengthOf, type SharedRecord } from '../connection/backlog.ts';
+import type { RequestLimits } from '../connection/requests.ts';
+import type { ClientCore } from '../core.ts';
+import type { CallOptions } from '../types/calls.ts';
 
 /** A write with its checked arguments. @internal */
 export interface Write<Request, Response, T> {

@@ -9,23 +9,23 @@
  * lost with its worker runs alone before it becomes a dead letter. Source: docs/adr/0022.
  */
 
-import { Backoff } from '../../base/backoff.js';
-import type { Clock, Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import type { GroupName, RecordRetry } from '../../base/data.js';
-import { hasCode, QuorateError, unlessThrown } from '../../base/errors.js';
-import { deliveredAtOnceMax } from '../../base/limits.js';
-import type { StreamRecord } from '../../proto/client/client-messages.js';
-import type { ConsumeRequest } from '../../proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../proto/protobuf.js';
-import type { Refusals } from '../support/refusals.js';
-import type { Job, JobHandler } from '../types/group-shapes.js';
-import { deadLetterOps } from './dead-letters.js';
-import { Delivery, type DeliveryOwner } from './delivery.js';
-import { isTemporary } from './holding-loop.js';
-import type { Op } from './key-ops.js';
-import type { Lease } from './lease.js';
-import type { LoneRuns } from './lone-runs.js';
+import { Backoff } from '../../base/backoff.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import type { GroupName, RecordRetry } from '../../base/data.ts';
+import { hasCode, QuorateError, unlessThrown } from '../../base/errors.ts';
+import { deliveredAtOnceMax } from '../../base/limits.ts';
+import type { StreamRecord } from '../../proto/client/client-messages.ts';
+import type { ConsumeRequest } from '../../proto/generated/quorate/v1/quorate.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import type { Refusals } from '../support/refusals.ts';
+import type { Job, JobHandler } from '../types/group-shapes.ts';
+import { deadLetterOps } from './dead-letters.ts';
+import { Delivery, type DeliveryOwner } from './delivery.ts';
+import { isTemporary } from './holding-loop.ts';
+import type { Op } from './key-ops.ts';
+import type { Lease } from './lease.ts';
+import type { LoneRuns } from './lone-runs.ts';
 
 /**
  * A consumer prefetches as many records as its handlers have finished in this time. So fast jobs

@@ -4,21 +4,21 @@
  * Invariant: a dead letter is deleted only after it is back in its queue.
  */
 
-import type { GroupName } from '../../base/data.js';
-import { hasCode, QuorateError } from '../../base/errors.js';
-import type { StreamRecord } from '../../proto/client/client-messages.js';
-import { takes } from '../arguments.js';
-import type { CallOptions } from '../types/calls.js';
+import type { GroupName } from '../../base/data.ts';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import type { StreamRecord } from '../../proto/client/client-messages.ts';
+import { takes } from '../arguments.ts';
+import type { CallOptions } from '../types/calls.ts';
 import type {
   DeadLetter,
   DeadLetterOptions,
   JobFailure,
   RetryDeadLettersOptions,
-} from '../types/group-shapes.js';
-import { asJson } from '../values.js';
-import { deadLetterStreamOf, failuresSuffix } from './dead-letters.js';
-import type { GroupCalls } from './group-calls.js';
-import type { StreamCalls } from './stream-calls.js';
+} from '../types/group-shapes.ts';
+import { asJson } from '../values.ts';
+import { deadLetterStreamOf, failuresSuffix } from './dead-letters.ts';
+import type { GroupCalls } from './group-calls.ts';
+import type { StreamCalls } from './stream-calls.ts';
 
 type Streams = Pick<StreamCalls, 'read' | 'append' | 'trim'>;
 

@@ -4,13 +4,13 @@
  * second stream, so the two records have the same log index. Source: docs/adr/0022.
  */
 
-import type { GroupName } from '../../base/data.js';
-import { invalidInput } from '../../base/errors.js';
-import { streamNameBytesMax } from '../../base/limits.js';
-import { oneLine } from '../../base/text/one-line.js';
-import { utf8Bytes, utf8Length } from '../../base/text/utf8.js';
-import type { Job, JobFailure } from '../types/group-shapes.js';
-import type { Op } from './key-ops.js';
+import type { GroupName } from '../../base/data.ts';
+import { invalidInput } from '../../base/errors.ts';
+import { streamNameBytesMax } from '../../base/limits.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import { utf8Bytes, utf8Length } from '../../base/text/utf8.ts';
+import type { Job, JobFailure } from '../types/group-shapes.ts';
+import type { Op } from './key-ops.ts';
 
 /** Appended to the name of a dead-letter stream, this gives the name of its stream of failures. */
 export const failuresSuffix = '.errors';

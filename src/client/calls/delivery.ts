@@ -5,12 +5,12 @@
  * Invariant: a delivery ends once, and a record whose transaction has failed is never acknowledged.
  */
 
-import { invalidInput, type QuorateError } from '../../base/errors.js';
-import type { StreamRecord } from '../../proto/client/client-messages.js';
-import { jobTakes } from '../arguments.js';
-import type { Job, RetryOptions } from '../types/group-shapes.js';
-import type { KeyAction } from '../types/key-shapes.js';
-import type { Op } from './key-ops.js';
+import { invalidInput, type QuorateError } from '../../base/errors.ts';
+import type { StreamRecord } from '../../proto/client/client-messages.ts';
+import { jobTakes } from '../arguments.ts';
+import type { Job, RetryOptions } from '../types/group-shapes.ts';
+import type { KeyAction } from '../types/key-shapes.ts';
+import type { Op } from './key-ops.ts';
 
 /** The consumer of a delivery. Each promise resolves when the result is committed. */
 export interface DeliveryOwner {

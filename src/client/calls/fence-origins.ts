@@ -6,8 +6,8 @@
  * Invariant: after a successful append, the same token is only sent for the same stream.
  */
 
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../proto/protobuf.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import type { Writable } from '../../proto/protobuf.ts';
 
 type Append = Writable<v1.AppendRequest>;
 type Txn = Writable<v1.TxnRequest>;

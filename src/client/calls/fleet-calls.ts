@@ -3,18 +3,18 @@
  * (../shards, ../machine), until it or the client is closed.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { takes } from '../arguments.js';
-import { ReplicatedState } from '../machine/replicated-state.js';
-import { ShardSet } from '../shards/shard-set.js';
-import { until } from '../support/abort.js';
-import type { FleetDeps } from '../support/fleet.js';
-import type { CallOptions } from '../types/calls.js';
-import type { MachineOptions, StateMachine } from '../types/machine-shapes.js';
-import type { ShardHandler, Shards, ShardsOptions } from '../types/shard-shapes.js';
-import type { Caller } from './caller.js';
-import { isTemporary } from './holding-loop.js';
-import type { OperatorCalls } from './operator-calls.js';
+import { QuorateError } from '../../base/errors.ts';
+import { takes } from '../arguments.ts';
+import { ReplicatedState } from '../machine/replicated-state.ts';
+import { ShardSet } from '../shards/shard-set.ts';
+import { until } from '../support/abort.ts';
+import type { FleetDeps } from '../support/fleet.ts';
+import type { CallOptions } from '../types/calls.ts';
+import type { MachineOptions, StateMachine } from '../types/machine-shapes.ts';
+import type { ShardHandler, Shards, ShardsOptions } from '../types/shard-shapes.ts';
+import type { Caller } from './caller.ts';
+import { isTemporary } from './holding-loop.ts';
+import type { OperatorCalls } from './operator-calls.ts';
 
 /** The version of the servers' state machine that came with these calls. Older servers know neither
  * their permissions nor their metrics. */

@@ -3,32 +3,32 @@
  * another: when a lease is lost, the next consumer continues under a new one.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { GroupState } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
-import { counterMax, leaseTtlMillisDefault } from '../../base/limits.js';
-import { waitAtMost } from '../../base/node-clock.js';
-import { callOf, methods } from '../../proto/client/api.js';
-import { takes } from '../arguments.js';
-import { awaitCall } from '../readers/follow.js';
-import { AbortWatch, FirstAbort, until } from '../support/abort.js';
-import { recordOf } from '../support/messages.js';
-import type { StreamOptions, StreamReadOptions } from '../types/calls.js';
-import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
-import { type Caller, unexpectedReply } from './caller.js';
+import type { Clock } from '../../base/clock.ts';
+import type { GroupState } from '../../base/data.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { counterMax, leaseTtlMillisDefault } from '../../base/limits.ts';
+import { waitAtMost } from '../../base/node-clock.ts';
+import { callOf, methods } from '../../proto/client/api.ts';
+import { takes } from '../arguments.ts';
+import { awaitCall } from '../readers/follow.ts';
+import { AbortWatch, FirstAbort, until } from '../support/abort.ts';
+import { recordOf } from '../support/messages.ts';
+import type { StreamOptions, StreamReadOptions } from '../types/calls.ts';
+import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.ts';
+import { type Caller, unexpectedReply } from './caller.ts';
 import {
   Consumer,
   type ConsumerDeps,
   type ConsumerSettings,
   nameOf,
   type RunningHandlers,
-} from './consumer.js';
-import { deadLetterStreamOf } from './dead-letters.js';
-import type { FenceOrigins } from './fence-origins.js';
-import { runWhileHolding } from './holding-loop.js';
-import type { Lease } from './lease.js';
-import type { LeaseCalls } from './lease-calls.js';
-import { LoneRuns } from './lone-runs.js';
+} from './consumer.ts';
+import { deadLetterStreamOf } from './dead-letters.ts';
+import type { FenceOrigins } from './fence-origins.ts';
+import { runWhileHolding } from './holding-loop.ts';
+import type { Lease } from './lease.ts';
+import type { LeaseCalls } from './lease-calls.ts';
+import { LoneRuns } from './lone-runs.ts';
 
 /** How long `close` waits for the last acknowledgements, milliseconds. */
 const closeMillisMax = 1000;

@@ -6,11 +6,11 @@
  * may be lost. The lock is given up only after the function has ended, unless the client is closed.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { isFinalForReader } from '../connection/routing.js';
-import type { ClientCore } from '../core.js';
-import { FirstAbort } from '../support/abort.js';
-import type { HolderHandler } from '../types/calls.js';
+import { QuorateError } from '../../base/errors.ts';
+import { isFinalForReader } from '../connection/routing.ts';
+import type { ClientCore } from '../core.ts';
+import { FirstAbort } from '../support/abort.ts';
+import type { HolderHandler } from '../types/calls.ts';
 
 /** A lock, a leadership or a lease. */
 interface Held extends AsyncDisposable {

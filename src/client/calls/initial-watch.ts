@@ -7,15 +7,15 @@
  * Invariant: a program that applies the events of each item has the keys as of its revision.
  */
 
-import type { KeyValue } from '../../base/data.js';
-import { hasCode, QuorateError } from '../../base/errors.js';
-import { byteText } from '../../base/text/byte-text.js';
-import { untilClosed } from '../readers/reader.js';
-import type { WatchPlan } from '../readers/watch.js';
-import { FirstAbort } from '../support/abort.js';
-import type { CallOptions } from '../types/calls.js';
-import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
-import type { Caller } from './caller.js';
+import type { KeyValue } from '../../base/data.ts';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import { byteText } from '../../base/text/byte-text.ts';
+import { untilClosed } from '../readers/reader.ts';
+import type { WatchPlan } from '../readers/watch.ts';
+import { FirstAbort } from '../support/abort.ts';
+import type { CallOptions } from '../types/calls.ts';
+import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.ts';
+import type { Caller } from './caller.ts';
 
 /** The keys of a watch, and how to get them. */
 export interface WatchedKeys {

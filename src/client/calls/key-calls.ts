@@ -3,17 +3,17 @@
  * arguments into requests.
  */
 
-import { wrong } from '../../base/arguments.js';
-import type { KeyValue } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
-import { keyAnswerBytesMax } from '../../base/limits.js';
-import { methods } from '../../proto/client/api.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
-import { takes } from '../arguments.js';
-import type { WatchPlan } from '../readers/watch.js';
-import { keyValueOf, txnResultOf } from '../support/messages.js';
-import type { CallOptions, Data } from '../types/calls.js';
+import { wrong } from '../../base/arguments.ts';
+import type { KeyValue } from '../../base/data.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { keyAnswerBytesMax } from '../../base/limits.ts';
+import { methods } from '../../proto/client/api.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import { takes } from '../arguments.ts';
+import type { WatchPlan } from '../readers/watch.ts';
+import { keyValueOf, txnResultOf } from '../support/messages.ts';
+import type { CallOptions, Data } from '../types/calls.ts';
 import type {
   AddOptions,
   CompactResult,
@@ -34,12 +34,12 @@ import type {
   TransactionResult,
   Watch,
   WatchOptions,
-} from '../types/key-shapes.js';
-import type { AskOptions, Caller } from './caller.js';
-import type { FenceOrigins } from './fence-origins.js';
-import { InitialWatch, type WatchedKeys } from './initial-watch.js';
-import { isReadOnly, keysFrom, keysWith, putRequest } from './key-ops.js';
-import { liveMapOf } from './live-map.js';
+} from '../types/key-shapes.ts';
+import type { AskOptions, Caller } from './caller.ts';
+import type { FenceOrigins } from './fence-origins.ts';
+import { InitialWatch, type WatchedKeys } from './initial-watch.ts';
+import { isReadOnly, keysFrom, keysWith, putRequest } from './key-ops.ts';
+import { liveMapOf } from './live-map.ts';
 
 /** Calls about the key-value store. */
 export class KeyCalls {

@@ -17,21 +17,21 @@ import {
   whole,
   wholeFrom,
   wrong,
-} from '../../base/arguments.js';
-import { invalidInput } from '../../base/errors.js';
-import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
-import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../proto/protobuf.js';
-import { key, line, ownBytes, prefix, streamName } from '../support/bytes.js';
-import type { AppendOpOptions, Data, Fence, LeaseGranted, ZnodeFence } from '../types/calls.js';
+} from '../../base/arguments.ts';
+import { invalidInput } from '../../base/errors.ts';
+import { type LeaseId, leaseIdOf } from '../../base/lease-id.ts';
+import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import { key, line, ownBytes, prefix, streamName } from '../support/bytes.ts';
+import type { AppendOpOptions, Data, Fence, LeaseGranted, ZnodeFence } from '../types/calls.ts';
 import type {
   KeyAction,
   KeyCondition,
   Keys,
   Transaction,
   ValueCondition,
-} from '../types/key-shapes.js';
+} from '../types/key-shapes.ts';
 
 /** Deepest nesting of transactions. No server can decode a deeper one. */
 const nestedMax = 47;

@@ -3,10 +3,10 @@
  * done once. Keepalives do not, because repeating them is harmless.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import { methods } from '../../proto/client/api.js';
-import { takes } from '../arguments.js';
+import { QuorateError } from '../../base/errors.ts';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
+import { methods } from '../../proto/client/api.ts';
+import { takes } from '../arguments.ts';
 import type {
   CallOptions,
   LeaseGranted,
@@ -16,9 +16,9 @@ import type {
   LeaseRevoked,
   LeaseStatus,
   LeasesResult,
-} from '../types/calls.js';
-import { type Caller, remainingLimits } from './caller.js';
-import type { Lease, LeaseKeeper } from './lease.js';
+} from '../types/calls.ts';
+import { type Caller, remainingLimits } from './caller.ts';
+import type { Lease, LeaseKeeper } from './lease.ts';
 
 /**
  * If a grant took more than this share of the lease's time to live, for example during an election,

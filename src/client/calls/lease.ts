@@ -8,11 +8,11 @@
  * no server answers.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { hasCode, QuorateError } from '../../base/errors.js';
-import { formatLeaseId } from '../../base/lease-id.js';
-import { leasesPerCommandMax } from '../../base/limits.js';
-import type { LeaseGranted } from '../types/calls.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import { formatLeaseId } from '../../base/lease-id.ts';
+import { leasesPerCommandMax } from '../../base/limits.ts';
+import type { LeaseGranted } from '../types/calls.ts';
 
 /**
  * A lease is renewed each time this share of its time to live has passed, whether or not the last

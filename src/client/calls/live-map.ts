@@ -3,9 +3,9 @@
  * keys as of one revision, because each item is applied synchronously.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { LiveMap, Watch, WatchedRevision } from '../types/key-shapes.js';
+import { QuorateError } from '../../base/errors.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { LiveMap, Watch, WatchedRevision } from '../types/key-shapes.ts';
 
 /** Creates a live map from a watch with initial values. Resolves when the map has these values. */
 export async function liveMapOf(watch: Watch): Promise<LiveMap> {

@@ -3,13 +3,13 @@
  * file turns names into keys, and defines what a holder gets.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import { methods } from '../../proto/client/api.js';
-import { leadershipTakes, takes } from '../arguments.js';
-import { LeaderFollow } from '../readers/follow.js';
-import { untilClosed } from '../readers/reader.js';
-import { holderOf } from '../support/messages.js';
+import { QuorateError } from '../../base/errors.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import { methods } from '../../proto/client/api.ts';
+import { leadershipTakes, takes } from '../arguments.ts';
+import { LeaderFollow } from '../readers/follow.ts';
+import { untilClosed } from '../readers/reader.ts';
+import { holderOf } from '../support/messages.ts';
 import type {
   CallOptions,
   Data,
@@ -24,12 +24,12 @@ import type {
   ReleaseOptions,
   WhileLeadingOptions,
   WhileLockedOptions,
-} from '../types/calls.js';
-import { type Caller, remainingLimits } from './caller.js';
-import { runWhileHolding } from './holding-loop.js';
-import type { KeyCalls } from './key-calls.js';
-import type { Lease } from './lease.js';
-import { type Acquired, firstHolder, LockQueue, type LockQueueDeps } from './lock-queue.js';
+} from '../types/calls.ts';
+import { type Caller, remainingLimits } from './caller.ts';
+import { runWhileHolding } from './holding-loop.ts';
+import type { KeyCalls } from './key-calls.ts';
+import type { Lease } from './lease.ts';
+import { type Acquired, firstHolder, LockQueue, type LockQueueDeps } from './lock-queue.ts';
 
 /** Calls about locks and elections. */
 export class LockCalls {

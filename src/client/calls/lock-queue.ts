@@ -7,19 +7,19 @@
  * docs/adr/0021.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import { callOf, methods } from '../../proto/client/api.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { awaitCall } from '../readers/follow.js';
-import { FirstAbort } from '../support/abort.js';
-import { leaderOf } from '../support/messages.js';
-import type { CallOptions, Leader } from '../types/calls.js';
-import { type Caller, remainingLimits } from './caller.js';
-import type { KeyCalls } from './key-calls.js';
-import type { Lease, LeaseKeeper } from './lease.js';
-import type { LeaseCalls } from './lease-calls.js';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import { callOf, methods } from '../../proto/client/api.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import { awaitCall } from '../readers/follow.ts';
+import { FirstAbort } from '../support/abort.ts';
+import { leaderOf } from '../support/messages.ts';
+import type { CallOptions, Leader } from '../types/calls.ts';
+import { type Caller, remainingLimits } from './caller.ts';
+import type { KeyCalls } from './key-calls.ts';
+import type { Lease, LeaseKeeper } from './lease.ts';
+import type { LeaseCalls } from './lease-calls.ts';
 
 /** The parts of the client that a `LockQueue` uses. */
 export interface LockQueueDeps {

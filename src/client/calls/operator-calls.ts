@@ -3,8 +3,8 @@
  * repeated without harm, so each is repeated until it is answered.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import { methods, statusOf } from '../../proto/client/api.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { methods, statusOf } from '../../proto/client/api.ts';
 import type {
   ClusterStatus,
   HistoryRow,
@@ -12,23 +12,23 @@ import type {
   PlanReport,
   PolicyReport,
   WhyReport,
-} from '../../proto/client/client-messages.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
-import { decodeEntries } from '../../storage/codecs/entry-codec.js';
-import { decodeTransfer, type TransferMessage } from '../../transport/messages/transfer-codec.js';
+} from '../../proto/client/client-messages.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import { decodeEntries } from '../../storage/codecs/entry-codec.ts';
+import { decodeTransfer, type TransferMessage } from '../../transport/messages/transfer-codec.ts';
 import {
   isLastPart,
   positionAfter,
   type TransferPart,
   type TransferPosition,
-} from '../../transport/messages/transfer-position.js';
-import { takes } from '../arguments.js';
-import { MemberLists } from '../readers/member-lists.js';
-import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.js';
-import type { MemberWatch, WatchMembersOptions } from '../types/member-shapes.js';
-import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.js';
-import { type Caller, unexpectedReply } from './caller.js';
+} from '../../transport/messages/transfer-position.ts';
+import { takes } from '../arguments.ts';
+import { MemberLists } from '../readers/member-lists.ts';
+import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.ts';
+import type { MemberWatch, WatchMembersOptions } from '../types/member-shapes.ts';
+import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.ts';
+import { type Caller, unexpectedReply } from './caller.ts';
 
 /** A backup made by a server. */
 export interface ServerBackup {

@@ -4,10 +4,10 @@
  * the first one carries much data or may be dead. Source: docs/adr/0039.
  */
 
-import { afterEvents, type Timer } from '../../base/clock.js';
-import { methods } from '../../proto/client/api.js';
-import type { ClientCore } from '../core.js';
-import { Caller } from './caller.js';
+import { afterEvents, type Timer } from '../../base/clock.ts';
+import { methods } from '../../proto/client/api.ts';
+import type { ClientCore } from '../core.ts';
+import { Caller } from './caller.ts';
 
 /**
  * A renewal counts as late after this share of the lease's time to live, or after `lateMillisMax`.

@@ -3,16 +3,16 @@
  * writes are done in the order of the calls.
  */
 
-import type { StreamState } from '../../base/data.js';
-import { invalidInput } from '../../base/errors.js';
-import { counterMax } from '../../base/limits.js';
-import { type ApiMethod, methods } from '../../proto/client/api.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
-import { takes } from '../arguments.js';
-import { Follow, PrefixFollow } from '../readers/follow.js';
-import { copied } from '../support/bytes.js';
-import { recordOf, streamStateOf } from '../support/messages.js';
+import type { StreamState } from '../../base/data.ts';
+import { invalidInput } from '../../base/errors.ts';
+import { counterMax } from '../../base/limits.ts';
+import { type ApiMethod, methods } from '../../proto/client/api.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import { takes } from '../arguments.ts';
+import { Follow, PrefixFollow } from '../readers/follow.ts';
+import { copied } from '../support/bytes.ts';
+import { recordOf, streamStateOf } from '../support/messages.ts';
 import type {
   AppendOptions,
   AppendResult,
@@ -34,10 +34,10 @@ import type {
   StreamsOptions,
   StreamsResult,
   TrimOptions,
-} from '../types/calls.js';
-import type { Caller, Write } from './caller.js';
-import type { FenceOrigins } from './fence-origins.js';
-import { appendRequest } from './key-ops.js';
+} from '../types/calls.ts';
+import type { Caller, Write } from './caller.ts';
+import type { FenceOrigins } from './fence-origins.ts';
+import { appendRequest } from './key-ops.ts';
 
 /**
  * Only records up to this size are batched with others in one command. Batching a larger record

@@ -6,14 +6,14 @@
  * without a trace.
  */
 
-import { Queue } from '../../base/collections/queue.js';
-import { type ErrorInfo, QuorateError } from '../../base/errors.js';
-import { NumberedWrite } from '../../base/sessions/session-sender.js';
-import { callOf, type EncodedCall, methods } from '../../proto/client/api.js';
-import type { ClientSettings } from '../options.js';
-import { AbortWatch, abortReason } from '../support/abort.js';
-import type { Receiver, Reply } from './link.js';
-import type { RequestLimits } from './requests.js';
+import { Queue } from '../../base/collections/queue.ts';
+import { type ErrorInfo, QuorateError } from '../../base/errors.ts';
+import { NumberedWrite } from '../../base/sessions/session-sender.ts';
+import { callOf, type EncodedCall, methods } from '../../proto/client/api.ts';
+import type { ClientSettings } from '../options.ts';
+import { AbortWatch, abortReason } from '../support/abort.ts';
+import type { Receiver, Reply } from './link.ts';
+import type { RequestLimits } from './requests.ts';
 
 const groupBytesMax = 256 * 1024;
 /**

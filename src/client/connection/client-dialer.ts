@@ -14,17 +14,17 @@ import {
   type SecureContextOptions,
   type TLSSocket,
 } from 'node:tls';
-import { afterEvents, type Clock } from '../../base/clock.js';
-import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import { batchProtocol } from '../../proto/client/client-path.js';
-import { clientProtocol, clientTls, offerOf } from '../../transport/network/client-encryption.js';
-import { asDialError, handshakeError } from '../../transport/network/dial-error.js';
-import { socketLookup } from '../../transport/network/names.js';
-import type { NetworkSecret } from '../../transport/network/network-secret.js';
-import type { ClientDialer, ClientStream } from '../../transport/transport.js';
-import { BatchStream } from './batch-stream.js';
-import { chooseSecret } from './secret-choice.js';
+import { afterEvents, type Clock } from '../../base/clock.ts';
+import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { batchProtocol } from '../../proto/client/client-path.ts';
+import { clientProtocol, clientTls, offerOf } from '../../transport/network/client-encryption.ts';
+import { asDialError, handshakeError } from '../../transport/network/dial-error.ts';
+import { socketLookup } from '../../transport/network/names.ts';
+import type { NetworkSecret } from '../../transport/network/network-secret.ts';
+import type { ClientDialer, ClientStream } from '../../transport/transport.ts';
+import { BatchStream } from './batch-stream.ts';
+import { chooseSecret } from './secret-choice.ts';
 
 /** Options of `createClientDialer`. */
 export interface ClientDialerOptions {

@@ -6,8 +6,8 @@
  * program allows any cluster.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import type { ReplacedCluster, ServerHello } from '../../proto/client/client-messages.js';
+import { QuorateError } from '../../base/errors.ts';
+import type { ReplacedCluster, ServerHello } from '../../proto/client/client-messages.ts';
 
 /** Value of the option `clusterId` that accepts every cluster. */
 const anyCluster = 'any';

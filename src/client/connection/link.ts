@@ -9,26 +9,26 @@
  * stream without progress (progress.ts) is kept until another server has answered.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { type ErrorInfo, QuorateError } from '../../base/errors.js';
-import type { Rng } from '../../base/rng.js';
-import { transmissionMillis } from '../../base/transmission-time.js';
-import { batchResponseOf, errorOf } from '../../proto/client/api.js';
-import type { Login, ServerHello } from '../../proto/client/client-messages.js';
-import * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Clock } from '../../base/clock.ts';
+import { type ErrorInfo, QuorateError } from '../../base/errors.ts';
+import type { Rng } from '../../base/rng.ts';
+import { transmissionMillis } from '../../base/transmission-time.ts';
+import { batchResponseOf, errorOf } from '../../proto/client/api.ts';
+import type { Login, ServerHello } from '../../proto/client/client-messages.ts';
+import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import {
   copyOf,
   type Decoded,
   encode,
   ProtobufError,
   type Writable,
-} from '../../proto/protobuf.js';
-import type { ClientDialer, ClientStream } from '../../transport/transport.js';
-import type { ClientSettings } from '../options.js';
-import type { ClusterBinding, ClusterMove } from './cluster-binding.js';
-import { Progress, type ReplyKind, type Waits } from './progress.js';
-import { Search, type Targets } from './search.js';
-import { Window } from './window.js';
+} from '../../proto/protobuf.ts';
+import type { ClientDialer, ClientStream } from '../../transport/transport.ts';
+import type { ClientSettings } from '../options.ts';
+import type { ClusterBinding, ClusterMove } from './cluster-binding.ts';
+import { Progress, type ReplyKind, type Waits } from './progress.ts';
+import { Search, type Targets } from './search.ts';
+import { Window } from './window.ts';
 
 /** A message takes no further call when it has this many bytes, or this many calls. */
 const messageLimits = { bytes: 1024 * 1024, calls: 4096 };

@@ -4,10 +4,10 @@
  * queue. What the client has only written to its socket does not count. Source: docs/adr/0039.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { progressBytes } from '../../base/limits.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { ClientStream } from '../../transport/transport.js';
+import type { Clock } from '../../base/clock.ts';
+import { progressBytes } from '../../base/limits.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import type { ClientStream } from '../../transport/transport.ts';
 
 /**
  * What a call expects of the server:

@@ -7,15 +7,15 @@
  * Otherwise a program would read, miss its write, and repeat it, and both would take effect.
  */
 
-import type { Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
-import { type EncodedCall, responseOf } from '../../proto/client/api.js';
-import type { Consistency } from '../../proto/client/client-messages.js';
-import { withPriority } from '../../proto/client/priority.js';
-import { AbortWatch, abortReason } from '../support/abort.js';
-import type { Link, LinkUserDeps, Receiver, Reply } from './link.js';
-import { isFinal, nextStep, timeoutOf } from './routing.js';
+import type { Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.ts';
+import { type EncodedCall, responseOf } from '../../proto/client/api.ts';
+import type { Consistency } from '../../proto/client/client-messages.ts';
+import { withPriority } from '../../proto/client/priority.ts';
+import { AbortWatch, abortReason } from '../support/abort.ts';
+import type { Link, LinkUserDeps, Receiver, Reply } from './link.ts';
+import { isFinal, nextStep, timeoutOf } from './routing.ts';
 
 /** A request before it has an id. */
 export interface Query extends EncodedCall {

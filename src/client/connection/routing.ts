@@ -5,9 +5,9 @@
  * `retry` are in base/errors.ts.
  */
 
-import { Backoff, withJitter } from '../../base/backoff.js';
-import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
-import type { Rng } from '../../base/rng.js';
+import { Backoff, withJitter } from '../../base/backoff.ts';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.ts';
+import type { Rng } from '../../base/rng.ts';
 
 /** Where and when to repeat a request after an error. */
 export interface NextStep {

@@ -7,11 +7,11 @@
  * The invariant: there is at most one attempt for each address.
  */
 
-import { Backoff, withJitter } from '../../base/backoff.js';
-import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
-import { hasCode, QuorateError } from '../../base/errors.js';
-import type { Rng } from '../../base/rng.js';
-import type { ClientSettings } from '../options.js';
+import { Backoff, withJitter } from '../../base/backoff.ts';
+import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import type { Rng } from '../../base/rng.ts';
+import type { ClientSettings } from '../options.ts';
 
 /**
  * The pauses between dials are this many times longer once the client's cluster seems to be gone:

@@ -6,12 +6,12 @@
  * if it was told to. Otherwise anybody on the network could answer in the place of its cluster.
  */
 
-import { afterEvents, type Clock } from '../../base/clock.js';
-import type { Address } from '../../base/encoding/addresses.js';
-import { QuorateError } from '../../base/errors.js';
-import { greet } from '../../transport/network/greeting.js';
-import { keptSecrets, withKey } from '../../transport/network/kept-secrets.js';
-import type { NetworkSecret } from '../../transport/network/network-secret.js';
+import { afterEvents, type Clock } from '../../base/clock.ts';
+import type { Address } from '../../base/encoding/addresses.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { greet } from '../../transport/network/greeting.ts';
+import { keptSecrets, withKey } from '../../transport/network/kept-secrets.ts';
+import type { NetworkSecret } from '../../transport/network/network-secret.ts';
 
 /** One dial, with its time limits. */
 export interface Dial {

@@ -9,15 +9,15 @@
  * harm: any server accepts any request.
  */
 
-import { Backoff } from '../../base/backoff.js';
-import { afterEvents, type Timer } from '../../base/clock.js';
-import type { Rng } from '../../base/rng.js';
-import { methods, responseOf, statusOf } from '../../proto/client/api.js';
-import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
-import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.js';
-import type { ClientSettings } from '../options.js';
-import type { LinkUserDeps, Receiver, Reply } from './link.js';
-import type { Targets } from './search.js';
+import { Backoff } from '../../base/backoff.ts';
+import { afterEvents, type Timer } from '../../base/clock.ts';
+import type { Rng } from '../../base/rng.ts';
+import { methods, responseOf, statusOf } from '../../proto/client/api.ts';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
+import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
+import type { ClientSettings } from '../options.ts';
+import type { LinkUserDeps, Receiver, Reply } from './link.ts';
+import type { Targets } from './search.ts';
 
 const probeEveryMillis = 2000;
 /**

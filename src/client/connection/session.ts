@@ -7,13 +7,13 @@
  * is in the sender; afterwards it cannot take effect.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
-import type { Rng } from '../../base/rng.js';
-import { SessionSender } from '../../base/sessions/session-sender.js';
-import { methods, responseOf } from '../../proto/client/api.js';
-import type { ClientSettings } from '../options.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.ts';
+import type { Rng } from '../../base/rng.ts';
+import { SessionSender } from '../../base/sessions/session-sender.ts';
+import { methods, responseOf } from '../../proto/client/api.ts';
+import type { ClientSettings } from '../options.ts';
 import {
   Backlog,
   type Caller,
@@ -21,10 +21,10 @@ import {
   type Outcome,
   type SessionCommand,
   type Work,
-} from './backlog.js';
-import type { ClusterMove } from './cluster-binding.js';
-import type { Link, LinkUserDeps, Receiver, Reply } from './link.js';
-import { isFinal, nextStepOfCommand, timeoutOf } from './routing.js';
+} from './backlog.ts';
+import type { ClusterMove } from './cluster-binding.ts';
+import type { Link, LinkUserDeps, Receiver, Reply } from './link.ts';
+import { isFinal, nextStepOfCommand, timeoutOf } from './routing.ts';
 
 /**
  * After this many rounds of repeats without progress, the session repeats only its first write.

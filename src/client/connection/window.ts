@@ -12,11 +12,11 @@
  * other.
  */
 
-import { Backoff, withJitter } from '../../base/backoff.js';
-import type { Clock, Timer } from '../../base/clock.js';
-import { type ErrorInfo, QuorateError } from '../../base/errors.js';
-import type { Rng } from '../../base/rng.js';
-import { isFinal } from './routing.js';
+import { Backoff, withJitter } from '../../base/backoff.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { type ErrorInfo, QuorateError } from '../../base/errors.ts';
+import type { Rng } from '../../base/rng.ts';
+import { isFinal } from './routing.ts';
 
 /**
  * The size of a fully open window, in calls. A server works on far fewer reads at once, and a

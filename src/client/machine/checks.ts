@@ -8,12 +8,12 @@
  */
 
 import { createHash } from 'node:crypto';
-import { hasCode, QuorateError } from '../../base/errors.js';
-import { isTemporary } from '../calls/holding-loop.js';
-import { until } from '../support/abort.js';
-import type { Ledger } from './ledger.js';
-import { type Head, type LogRecord, recordText } from './records.js';
-import type { LogPosition, MachineDeps, Snapshots } from './snapshots.js';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import { isTemporary } from '../calls/holding-loop.ts';
+import { until } from '../support/abort.ts';
+import type { Ledger } from './ledger.ts';
+import { type Head, type LogRecord, recordText } from './records.ts';
+import type { LogPosition, MachineDeps, Snapshots } from './snapshots.ts';
 
 /** How often a participant considers a check, milliseconds. The chance in it keeps participants
  * from all proposing the same check. */

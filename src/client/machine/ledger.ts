@@ -7,10 +7,10 @@
  * programs of different releases diverge.
  */
 
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import type { CommandContext } from '../types/machine-shapes.js';
-import type { LogRecord, StoredCommand } from './records.js';
-import { type Token, tokensOf, valueOfTokens } from './values.js';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import type { CommandContext } from '../types/machine-shapes.ts';
+import type { LogRecord, StoredCommand } from './records.ts';
+import { type Token, tokensOf, valueOfTokens } from './values.ts';
 
 /** How many participants' last batches are kept: as many as a cluster has sessions. */
 const writersMax = 10_000;

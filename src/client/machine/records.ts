@@ -5,8 +5,8 @@
  */
 
 import * as v from 'valibot';
-import { unlessThrown } from '../../base/errors.js';
-import { type Token, valueOfTokens } from './values.js';
+import { unlessThrown } from '../../base/errors.ts';
+import { type Token, valueOfTokens } from './values.ts';
 
 /** The names of a machine's streams. One permission for their prefix covers both. */
 export function streamsOf(name: string) {

@@ -5,21 +5,21 @@
  * Invariant: the ledger has exactly the records up to `#recordSeq`. Source: docs/adr/0022.
  */
 
-import { hasCode, invalidInput, QuorateError } from '../../base/errors.js';
-import { waitAtMost } from '../../base/node-clock.js';
-import { machineTakes, type takes } from '../arguments.js';
-import { isTemporary } from '../calls/holding-loop.js';
-import { AbortWatch, FirstAbort } from '../support/abort.js';
-import { Changes } from '../support/changes.js';
-import { type FleetDeps, reporter } from '../support/fleet.js';
-import type { CallOptions } from '../types/calls.js';
-import type { MachineMetrics, StateMachine, SubmitOptions } from '../types/machine-shapes.js';
-import { type CheckDeps, Checks } from './checks.js';
-import { Ledger, newBooks, resultOf } from './ledger.js';
-import { parseRecord, type StoredCommand, streamsOf } from './records.js';
-import { Snapshots } from './snapshots.js';
-import { Submitter } from './submitter.js';
-import { tokensOf } from './values.js';
+import { hasCode, invalidInput, QuorateError } from '../../base/errors.ts';
+import { waitAtMost } from '../../base/node-clock.ts';
+import { machineTakes, type takes } from '../arguments.ts';
+import { isTemporary } from '../calls/holding-loop.ts';
+import { AbortWatch, FirstAbort } from '../support/abort.ts';
+import { Changes } from '../support/changes.ts';
+import { type FleetDeps, reporter } from '../support/fleet.ts';
+import type { CallOptions } from '../types/calls.ts';
+import type { MachineMetrics, StateMachine, SubmitOptions } from '../types/machine-shapes.ts';
+import { type CheckDeps, Checks } from './checks.ts';
+import { Ledger, newBooks, resultOf } from './ledger.ts';
+import { parseRecord, type StoredCommand, streamsOf } from './records.ts';
+import { Snapshots } from './snapshots.ts';
+import { Submitter } from './submitter.ts';
+import { tokensOf } from './values.ts';
 
 /** How long `close` waits for a snapshot that this participant saves, milliseconds. Without the
  * wait, programs that run only briefly would never trim the log. */

@@ -7,11 +7,11 @@
  * it in both streams. So the newest head has all its pieces, and all records that follow it.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.js';
-import type { FleetDeps } from '../support/fleet.js';
-import { type Books, Ledger, newBooks, type Program, requireVersion } from './ledger.js';
-import { type Head, parseHead, recordText, type streamsOf } from './records.js';
-import { ValueReader, ValueWriter } from './values.js';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import type { FleetDeps } from '../support/fleet.ts';
+import { type Books, Ledger, newBooks, type Program, requireVersion } from './ledger.ts';
+import { type Head, parseHead, recordText, type streamsOf } from './records.ts';
+import { ValueReader, ValueWriter } from './values.ts';
 
 /** The size of a line, in characters. Encoding one takes a few milliseconds. */
 const lineWeight = 256 * 1024;

@@ -7,12 +7,12 @@
  * ledger recognizes the repeat. An error that says "nothing was done" is true.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.js';
-import { isTemporary } from '../calls/holding-loop.js';
-import { AbortWatch, abortReason, until } from '../support/abort.js';
-import type { CallOptions } from '../types/calls.js';
-import { type Books, resultOf } from './ledger.js';
-import type { MachineDeps } from './snapshots.js';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import { isTemporary } from '../calls/holding-loop.ts';
+import { AbortWatch, abortReason, until } from '../support/abort.ts';
+import type { CallOptions } from '../types/calls.ts';
+import { type Books, resultOf } from './ledger.ts';
+import type { MachineDeps } from './snapshots.ts';
 
 /** Commands share a record up to this many characters, and a batch up to that many. One character
  * has at most three bytes, so a batch fits a write. */

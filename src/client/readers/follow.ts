@@ -7,16 +7,16 @@
  * The follow of a stream ends with NOT_FOUND when that stream is deleted.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
+import { QuorateError } from '../../base/errors.ts';
+import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.ts';
 import type {
   FollowOrigin,
   PrefixPosition,
   StreamRecord,
-} from '../../proto/client/client-messages.js';
-import { leaderOf, recordOf } from '../support/messages.js';
-import type { Leader, PrefixRecord } from '../types/calls.js';
-import { Reader, type ReaderDeps } from './reader.js';
+} from '../../proto/client/client-messages.ts';
+import { leaderOf, recordOf } from '../support/messages.ts';
+import type { Leader, PrefixRecord } from '../types/calls.ts';
+import { Reader, type ReaderDeps } from './reader.ts';
 
 /** The estimated memory of a received record besides its data, bytes. */
 const recordBytes = 128;

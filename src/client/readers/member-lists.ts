@@ -3,12 +3,12 @@
  * server after a loss. member-watch.ts makes events of the lists.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
-import type { ClusterMember } from '../../proto/client/member-events.js';
-import type { Reply } from '../connection/link.js';
-import { MemberEvents } from './member-watch.js';
-import { Reader, type ReaderDeps } from './reader.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.ts';
+import type { ClusterMember } from '../../proto/client/member-events.ts';
+import type { Reply } from '../connection/link.ts';
+import { MemberEvents } from './member-watch.ts';
+import { Reader, type ReaderDeps } from './reader.ts';
 
 /** Takes the place of BAD_REQUEST. The request is empty, so only its method can be unknown. */
 const tooOld: ErrorInfo = {

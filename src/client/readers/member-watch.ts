@@ -9,9 +9,9 @@ import {
   type ClusterMember,
   type MemberEvent,
   ToldMembers,
-} from '../../proto/client/member-events.js';
-import { AbortWatch, abortReason } from '../support/abort.js';
-import type { MemberWatch } from '../types/member-shapes.js';
+} from '../../proto/client/member-events.ts';
+import { AbortWatch, abortReason } from '../support/abort.ts';
+import type { MemberWatch } from '../types/member-shapes.ts';
 
 type Result = IteratorResult<MemberEvent, undefined>;
 

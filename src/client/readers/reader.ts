@@ -9,14 +9,14 @@
  * program's loops.
  */
 
-import { Queue } from '../../base/collections/queue.js';
-import { QuorateError } from '../../base/errors.js';
-import type { EncodedCall } from '../../proto/client/api.js';
-import type { ClusterMove } from '../connection/cluster-binding.js';
-import type { LinkUserDeps, Receiver, Reply } from '../connection/link.js';
-import { isFinalForReader, nextStep } from '../connection/routing.js';
-import { AbortWatch, abortReason } from '../support/abort.js';
-import type { Refusals } from '../support/refusals.js';
+import { Queue } from '../../base/collections/queue.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { EncodedCall } from '../../proto/client/api.ts';
+import type { ClusterMove } from '../connection/cluster-binding.ts';
+import type { LinkUserDeps, Receiver, Reply } from '../connection/link.ts';
+import { isFinalForReader, nextStep } from '../connection/routing.ts';
+import { AbortWatch, abortReason } from '../support/abort.ts';
+import type { Refusals } from '../support/refusals.ts';
 
 /**
  * The flow-control window of one follow or watch: the most bytes that are in flight or wait for the

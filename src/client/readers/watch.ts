@@ -9,15 +9,15 @@
  * from one that may be compacted.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
-import type { Requests } from '../connection/requests.js';
-import type { Session } from '../connection/session.js';
-import { keyValueOf } from '../support/messages.js';
-import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
-import { Reader, type ReaderDeps } from './reader.js';
+import type { Clock } from '../../base/clock.ts';
+import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import type { Requests } from '../connection/requests.ts';
+import type { Session } from '../connection/session.ts';
+import { keyValueOf } from '../support/messages.ts';
+import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.ts';
+import { Reader, type ReaderDeps } from './reader.ts';
 
 /** How often the server reports its progress, unless a watch wants that more often,
  * milliseconds. */

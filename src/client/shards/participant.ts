@@ -7,16 +7,16 @@
  * only after the run of its handler has ended. Source: docs/adr/0021.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { parseShardKey, type shardKeysOf } from '../../proto/client/shard-keys.js';
-import { isTemporary } from '../calls/holding-loop.js';
-import type { KeyCalls } from '../calls/key-calls.js';
-import type { Lease } from '../calls/lease.js';
-import { AbortWatch, FirstAbort, until } from '../support/abort.js';
-import type { Changes } from '../support/changes.js';
-import type { KeyAction } from '../types/key-shapes.js';
-import { type RunDeps, ShardRun } from './shard-run.js';
-import type { ShardTable } from './shard-table.js';
+import { QuorateError } from '../../base/errors.ts';
+import { parseShardKey, type shardKeysOf } from '../../proto/client/shard-keys.ts';
+import { isTemporary } from '../calls/holding-loop.ts';
+import type { KeyCalls } from '../calls/key-calls.ts';
+import type { Lease } from '../calls/lease.ts';
+import { AbortWatch, FirstAbort, until } from '../support/abort.ts';
+import type { Changes } from '../support/changes.ts';
+import type { KeyAction } from '../types/key-shapes.ts';
+import { type RunDeps, ShardRun } from './shard-run.ts';
+import type { ShardTable } from './shard-table.ts';
 
 /** Most shards in one transaction. With the longest name, so many take a third of its 4 MiB. */
 const batchShardsMax = 2048;

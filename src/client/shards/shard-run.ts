@@ -5,13 +5,13 @@
  * no later than the lock's. The run ends after the handler, unless that exceeds `stopMillis`.
  */
 
-import { Backoff } from '../../base/backoff.js';
-import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
-import { waitAtMost } from '../../base/node-clock.js';
-import type { Lease } from '../calls/lease.js';
-import { FirstAbort, until } from '../support/abort.js';
-import type { ShardHandler, ShardLock } from '../types/shard-shapes.js';
+import { Backoff } from '../../base/backoff.ts';
+import type { Clock } from '../../base/clock.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { waitAtMost } from '../../base/node-clock.ts';
+import type { Lease } from '../calls/lease.ts';
+import { FirstAbort, until } from '../support/abort.ts';
+import type { ShardHandler, ShardLock } from '../types/shard-shapes.ts';
 
 /** The pause before a handler that has thrown is called again doubles between these bounds,
  * milliseconds. A fault of the program often hits all its shards at once. */

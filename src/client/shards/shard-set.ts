@@ -4,19 +4,19 @@
  */
 
 import { createHash } from 'node:crypto';
-import { QuorateError } from '../../base/errors.js';
-import { shardKeysOf } from '../../proto/client/shard-keys.js';
-import { shardsTakes, type takes } from '../arguments.js';
-import { runWhileHolding } from '../calls/holding-loop.js';
-import type { Lease } from '../calls/lease.js';
-import { FirstAbort } from '../support/abort.js';
-import { Changes } from '../support/changes.js';
-import { type FleetDeps, reporter } from '../support/fleet.js';
-import type { CallOptions, Data } from '../types/calls.js';
-import type { ShardHandler, ShardOwner, Shards, ShardsMetrics } from '../types/shard-shapes.js';
-import { otherCount, Participant } from './participant.js';
-import type { ShardRun } from './shard-run.js';
-import { ShardTable } from './shard-table.js';
+import { QuorateError } from '../../base/errors.ts';
+import { shardKeysOf } from '../../proto/client/shard-keys.ts';
+import { shardsTakes, type takes } from '../arguments.ts';
+import { runWhileHolding } from '../calls/holding-loop.ts';
+import type { Lease } from '../calls/lease.ts';
+import { FirstAbort } from '../support/abort.ts';
+import { Changes } from '../support/changes.ts';
+import { type FleetDeps, reporter } from '../support/fleet.ts';
+import type { CallOptions, Data } from '../types/calls.ts';
+import type { ShardHandler, ShardOwner, Shards, ShardsMetrics } from '../types/shard-shapes.ts';
+import { otherCount, Participant } from './participant.ts';
+import type { ShardRun } from './shard-run.ts';
+import { ShardTable } from './shard-table.ts';
 
 type Settings = ReturnType<typeof takes.shards.options> & {
   readonly name: string;

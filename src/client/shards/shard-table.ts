@@ -6,9 +6,9 @@
  * leave lowers none, so only the shards of a newcomer or a leaver move.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
-import { parseShardKey } from '../../proto/client/shard-keys.js';
-import type { KeyEvent, WatchedRevision } from '../types/key-shapes.js';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { parseShardKey } from '../../proto/client/shard-keys.ts';
+import type { KeyEvent, WatchedRevision } from '../types/key-shapes.ts';
 
 /** The key of a participant, or of an owned shard. */
 interface Entry {

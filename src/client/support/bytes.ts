@@ -5,13 +5,13 @@
  */
 
 import * as v from 'valibot';
-import { text, wrong } from '../../base/arguments.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { QuorateError } from '../../base/errors.js';
-import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../base/limits.js';
-import { isOneLine } from '../../base/text/one-line.js';
-import { utf8Length } from '../../base/text/utf8.js';
-import type { Data } from '../types/calls.js';
+import { text, wrong } from '../../base/arguments.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../base/limits.ts';
+import { isOneLine } from '../../base/text/one-line.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
+import type { Data } from '../types/calls.ts';
 
 /**
  * Copies of a program's bytes share buffers of this size, because an array of its own costs a

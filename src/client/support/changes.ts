@@ -3,10 +3,10 @@
  * wait that has ended leaves no timer and no listener.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
-import type { CallOptions } from '../types/calls.js';
-import { FirstAbort } from './abort.js';
+import type { Clock } from '../../base/clock.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { CallOptions } from '../types/calls.ts';
+import { FirstAbort } from './abort.ts';
 
 /** The changes of one object, and its end. */
 export class Changes {

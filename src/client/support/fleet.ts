@@ -3,11 +3,11 @@
  * client's other calls, and tell the program of their errors.
  */
 
-import type { KeyCalls } from '../calls/key-calls.js';
-import type { LeaseCalls } from '../calls/lease-calls.js';
-import type { StreamCalls } from '../calls/stream-calls.js';
-import type { ClientCore } from '../core.js';
-import type { CallOptions } from '../types/calls.js';
+import type { KeyCalls } from '../calls/key-calls.ts';
+import type { LeaseCalls } from '../calls/lease-calls.ts';
+import type { StreamCalls } from '../calls/stream-calls.ts';
+import type { ClientCore } from '../core.ts';
+import type { CallOptions } from '../types/calls.ts';
 
 /** The parts of a client that shards and machines use. */
 export interface FleetDeps {

@@ -2,12 +2,12 @@
  * Converts messages of the API to the types that programs get, where the two differ.
  */
 
-import type { KeyResult, KeyValue, StreamState, TxnResult } from '../../base/data.js';
-import { leaseIdOf64 } from '../../base/lease-id.js';
-import type { StreamRecord } from '../../proto/client/client-messages.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { type Decoded, ProtobufError } from '../../proto/protobuf.js';
-import type { Leader } from '../types/calls.js';
+import type { KeyResult, KeyValue, StreamState, TxnResult } from '../../base/data.ts';
+import { leaseIdOf64 } from '../../base/lease-id.ts';
+import type { StreamRecord } from '../../proto/client/client-messages.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import { type Decoded, ProtobufError } from '../../proto/protobuf.ts';
+import type { Leader } from '../types/calls.ts';
 
 /** Converts a record of the API. An empty key means that the record has none. */
 export function recordOf({ seq, index, term, timeMillis, data, key }: v1.Record): StreamRecord {

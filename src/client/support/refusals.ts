@@ -6,10 +6,10 @@
  * Invariant: a loop that is refused again and again slows down, and the program is told.
  */
 
-import { Backoff } from '../../base/backoff.js';
-import type { Clock } from '../../base/clock.js';
-import { type ErrorCode, type ErrorInfo, outageCodes, QuorateError } from '../../base/errors.js';
-import { until } from './abort.js';
+import { Backoff } from '../../base/backoff.ts';
+import type { Clock } from '../../base/clock.ts';
+import { type ErrorCode, type ErrorInfo, outageCodes, QuorateError } from '../../base/errors.ts';
+import { until } from './abort.ts';
 
 /** The pauses after errors, milliseconds. */
 const backoff = new Backoff(100, 3200);

@@ -4,7 +4,7 @@
  * must not use it, because they expire in real time. Invariant: it never runs backwards.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/clock.ts';
 
 /** A clock that leaves out the time in which the process could not run. */
 export class RunningClock implements Clock {

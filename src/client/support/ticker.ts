@@ -3,7 +3,7 @@
  * a process with 1,000 busy clients spent more time on timers than on encoding its requests.
  */
 
-import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
+import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
 
 /** The time between two checks of a busy client, milliseconds. */
 export const tickMillis = 50;

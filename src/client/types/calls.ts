@@ -3,14 +3,14 @@
  * themselves are in calls/*-calls.ts.
  */
 
-import type { Retention, StreamState } from '../../base/data.js';
-import type { LeaseId } from '../../base/lease-id.js';
+import type { Retention, StreamState } from '../../base/data.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
 import type {
   Consistency,
   LeaseStatus as LeaseReport,
   NamedStream,
   StreamRecord,
-} from '../../proto/client/client-messages.js';
+} from '../../proto/client/client-messages.ts';
 
 /** Bytes, or text that is sent as UTF-8. A program may reuse its buffer as soon as the call has
  * returned. */

@@ -2,9 +2,9 @@
  * Options and results of the calls about consumer groups: plain shapes, part of the public API.
  */
 
-import type { StreamRecord } from '../../proto/client/client-messages.js';
-import type { CallOptions } from './calls.js';
-import type { KeyAction } from './key-shapes.js';
+import type { StreamRecord } from '../../proto/client/client-messages.ts';
+import type { CallOptions } from './calls.ts';
+import type { KeyAction } from './key-shapes.ts';
 
 /**
  * Options of `consume`. The cluster stores none of these options, so give all consumers of a group

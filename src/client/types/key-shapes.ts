@@ -3,9 +3,9 @@
  * turns them into operations of the state machine.
  */
 
-import type { KeyResult, KeyValue, SortTarget } from '../../base/data.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { Consistency } from '../../proto/client/client-messages.js';
+import type { KeyResult, KeyValue, SortTarget } from '../../base/data.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { Consistency } from '../../proto/client/client-messages.ts';
 import type {
   AppendOpOptions,
   CallOptions,
@@ -13,7 +13,7 @@ import type {
   Fence,
   IdempotencyOptions,
   LeaseGranted,
-} from './calls.js';
+} from './calls.ts';
 
 /** Selects keys: one key; all keys with `prefix`; the keys from `from` up to `to`, without `to`
  * itself (omitted: up to the last key); or `all` keys. Results are in byte order. */

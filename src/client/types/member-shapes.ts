@@ -2,7 +2,7 @@
  * The options and the result of `watchMembers`, which clients and embedded servers share.
  */
 
-import type { MemberEvent } from '../../proto/client/member-events.js';
+import type { MemberEvent } from '../../proto/client/member-events.ts';
 
 /** Options of `watchMembers`. */
 export interface WatchMembersOptions {

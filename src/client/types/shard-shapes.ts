@@ -2,7 +2,7 @@
  * Options and results of `client.shards`: plain shapes, part of the public API.
  */
 
-import type { CallOptions, Data, Fence } from './calls.js';
+import type { CallOptions, Data, Fence } from './calls.ts';
 
 /** Options of `shards`. */
 export interface ShardsOptions {

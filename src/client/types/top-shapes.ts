@@ -3,8 +3,8 @@
  * 5 to 10 seconds. The results extend messages of quorate.proto, which describes their fields.
  */
 
-import type * as v1 from '../../proto/generated/types/quorate/v1/quorate.js';
-import type { CallOptions } from './calls.js';
+import type * as v1 from '../../proto/generated/types/quorate/v1/quorate.ts';
+import type { CallOptions } from './calls.ts';
 
 /** Options of `top`. */
 export interface TopOptions extends CallOptions {

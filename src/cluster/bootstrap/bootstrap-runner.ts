@@ -7,18 +7,18 @@
  * one write at a time.
  */
 
-import type { Timer } from '../../base/clock.js';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import type { Signer } from '../../base/signer.js';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import type { DataDirectory } from '../../replica/data-directory.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
-import type { JoinDeps } from '../join/join-deps.js';
-import { Bootstrap } from './rules/bootstrap.js';
-import type { BootstrapInput, BootstrapOutput, Sighting } from './rules/bootstrap-io.js';
-import type { Hash } from './rules/bootstrap-record.js';
+import type { Timer } from '../../base/clock.ts';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
+import type { Signer } from '../../base/signer.ts';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import type { DataDirectory } from '../../replica/data-directory.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import type { BootstrapMessage } from '../../transport/messages/peer-messages.ts';
+import type { Handshake, PeerId } from '../../transport/transport.ts';
+import type { JoinDeps } from '../join/join-deps.ts';
+import { Bootstrap } from './rules/bootstrap.ts';
+import type { BootstrapInput, BootstrapOutput, Sighting } from './rules/bootstrap-io.ts';
+import type { Hash } from './rules/bootstrap-record.ts';
 
 /**
  * How long the bootstrap members must have seen one another before one proposes a record,

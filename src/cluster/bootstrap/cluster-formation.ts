@@ -18,26 +18,26 @@
  * enters a cluster of those peers, whatever else is on its network.
  */
 
-import { describeCluster, joinOptions } from '../../proto/client/cluster-advice.js';
-import type { LogBase, Membership } from '../../raft/types.js';
-import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
-import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
-import type { StartupState } from '../../transport/messages/discovery-answers.js';
-import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
+import { describeCluster, joinOptions } from '../../proto/client/cluster-advice.ts';
+import type { LogBase, Membership } from '../../raft/types.ts';
+import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.ts';
+import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
+import type { StartupState } from '../../transport/messages/discovery-answers.ts';
+import type { BootstrapMessage } from '../../transport/messages/peer-messages.ts';
+import type { Handshake, PeerId } from '../../transport/transport.ts';
 import {
   ClusterDiscovery,
   type ClusterDiscoveryDeps,
   createInsteadAdvice,
   leaderSetting,
   listenMillis,
-} from '../discovery/cluster-discovery.js';
-import { Seeds } from '../discovery/seeds.js';
-import { ClusterJoin, type Joined } from '../join/cluster-join.js';
-import type { JoinDeps } from '../join/join-deps.js';
-import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
-import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
-import type { FoundCluster } from './rules/first-start.js';
+} from '../discovery/cluster-discovery.ts';
+import { Seeds } from '../discovery/seeds.ts';
+import { ClusterJoin, type Joined } from '../join/cluster-join.ts';
+import type { JoinDeps } from '../join/join-deps.ts';
+import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.ts';
+import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.ts';
+import type { FoundCluster } from './rules/first-start.ts';
 
 /** With --leader and PEERS: how long a server asks its peers before it creates a cluster,
  * milliseconds. They may be starting too. */

@@ -7,13 +7,13 @@
  * disk before a handshake reports the group, and no step is taken during the write.
  */
 
-import type { RestoredReport } from '../../transport/messages/handshake.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
-import type { Search } from '../discovery/address-prober.js';
-import type { Seeds } from '../discovery/seeds.js';
-import type { JoinDeps } from '../join/join-deps.js';
-import { isStartupState } from './rules/first-start.js';
-import { hasSameBackup, type ReachedServer, restoredStep } from './rules/restored-start.js';
+import type { RestoredReport } from '../../transport/messages/handshake.ts';
+import type { Handshake, PeerId } from '../../transport/transport.ts';
+import type { Search } from '../discovery/address-prober.ts';
+import type { Seeds } from '../discovery/seeds.ts';
+import type { JoinDeps } from '../join/join-deps.ts';
+import { isStartupState } from './rules/first-start.ts';
+import { hasSameBackup, type ReachedServer, restoredStep } from './rules/restored-start.ts';
 
 /** The time between two decisions of a restored server, milliseconds. A start takes about four. */
 const stepMillis = 200;

@@ -8,15 +8,15 @@
  * write.
  */
 
-import { describeCluster } from '../../proto/client/cluster-advice.js';
-import { peerProtocol } from '../../replica/links/peers.js';
-import type { Replica } from '../../replica/replica.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { ProbedServer, Search } from '../discovery/address-prober.js';
-import type { Seeds } from '../discovery/seeds.js';
-import type { OtherClusters } from '../gossip/other-clusters.js';
-import type { JoinDeps } from '../join/join-deps.js';
-import { givesUpFor } from './rules/giving-up.js';
+import { describeCluster } from '../../proto/client/cluster-advice.ts';
+import { peerProtocol } from '../../replica/links/peers.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { ProbedServer, Search } from '../discovery/address-prober.ts';
+import type { Seeds } from '../discovery/seeds.ts';
+import type { OtherClusters } from '../gossip/other-clusters.ts';
+import type { JoinDeps } from '../join/join-deps.ts';
+import { givesUpFor } from './rules/giving-up.ts';
 
 /** The start options that decide whether a server may give up its unused cluster. */
 export interface UnusedClusterOptions {

@@ -6,10 +6,10 @@
  * Invariant: a log counts as unused only after all its entries were applied.
  */
 
-import type { Entry, Membership } from '../../raft/types.js';
-import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
-import { decodeCommand } from '../../state/commands/command-codec.js';
-import type { Machine } from '../../state/machine.js';
+import type { Entry, Membership } from '../../raft/types.ts';
+import { closeOpened, type OpenedLog } from '../../replica/data-directory.ts';
+import { decodeCommand } from '../../state/commands/command-codec.ts';
+import type { Machine } from '../../state/machine.ts';
 
 /** The most bytes per read of the log on disk. */
 const readBytesMax = 1024 * 1024;

@@ -5,9 +5,9 @@
  * nobody waits for its promotion.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 
 /** How often a learner checks whether it has become a standby, milliseconds. */
 const standbyCheckMillis = 1000;

@@ -8,16 +8,16 @@
  * the address. Each search has its own limit of dials, so a long list cannot delay another search.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
-import { TokenBucket } from '../../base/token-bucket.js';
-import type { Peers } from '../../replica/links/peers.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { TokenBucket } from '../../base/token-bucket.ts';
+import type { Peers } from '../../replica/links/peers.ts';
 import {
   type Handshake,
   HandshakeRejectedError,
   type PeerId,
   type Transport,
-} from '../../transport/transport.js';
+} from '../../transport/transport.ts';
 
 /** The time between two rounds of the dial loop, milliseconds. While no search has any work, as in
  * a healthy cluster, `redialMillis` is used instead. */

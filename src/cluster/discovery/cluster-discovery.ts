@@ -9,10 +9,10 @@
  * cluster, which never answers again if its server has given it up.
  */
 
-import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.js';
-import { chooseCluster } from '../../proto/client/cluster-advice.js';
-import { type DiscoveryReply, seedsMax } from '../../transport/messages/peer-messages.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
+import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.ts';
+import { chooseCluster } from '../../proto/client/cluster-advice.ts';
+import { type DiscoveryReply, seedsMax } from '../../transport/messages/peer-messages.ts';
+import type { Handshake, PeerId } from '../../transport/transport.ts';
 import {
   decisiveAnswer,
   type FirstStep,
@@ -20,9 +20,9 @@ import {
   firstStep,
   isStartupState,
   type Survey,
-} from '../bootstrap/rules/first-start.js';
-import type { JoinDeps } from '../join/join-deps.js';
-import type { Seeds } from './seeds.js';
+} from '../bootstrap/rules/first-start.ts';
+import type { JoinDeps } from '../join/join-deps.ts';
+import type { Seeds } from './seeds.ts';
 
 /**
  * How long a round of the discovery listens for servers: `steps` times `stepMillis` milliseconds. A

@@ -11,15 +11,15 @@
  * the asking server has to answer there.
  */
 
-import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../base/encoding/addresses.js';
-import type { Replica } from '../../replica/replica.js';
-import type { Tombstone } from '../../state/snapshots/state-rows.js';
-import type { ClusterRelation } from '../../transport/messages/discovery-answers.js';
-import type { PeerId } from '../../transport/transport.js';
-import type { JoinDeps } from '../join/join-deps.js';
-import type { HealthSource } from '../membership/member-tracker.js';
-import type { Search } from './address-prober.js';
-import type { Seeds } from './seeds.js';
+import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../base/encoding/addresses.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { Tombstone } from '../../state/snapshots/state-rows.ts';
+import type { ClusterRelation } from '../../transport/messages/discovery-answers.ts';
+import type { PeerId } from '../../transport/transport.ts';
+import type { JoinDeps } from '../join/join-deps.ts';
+import type { HealthSource } from '../membership/member-tracker.ts';
+import type { Search } from './address-prober.ts';
+import type { Seeds } from './seeds.ts';
 
 /** How long dials may take while a server waits for the answer to its discovery query,
  * milliseconds. */

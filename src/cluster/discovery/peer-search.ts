@@ -11,12 +11,12 @@
  * A search makes no server a member. It only opens links, on which the rules of the log apply.
  */
 
-import { noMember } from '../../raft/types.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
-import type { OtherClusters } from '../gossip/other-clusters.js';
-import type { JoinDeps } from '../join/join-deps.js';
-import type { Search } from './address-prober.js';
-import { LostMembers, type LostMembersDeps } from './lost-members.js';
+import { noMember } from '../../raft/types.ts';
+import type { Handshake, PeerId } from '../../transport/transport.ts';
+import type { OtherClusters } from '../gossip/other-clusters.ts';
+import type { JoinDeps } from '../join/join-deps.ts';
+import type { Search } from './address-prober.ts';
+import { LostMembers, type LostMembersDeps } from './lost-members.ts';
 
 /** How long the leader must be unknown before the search begins, milliseconds. An election alone is
  * no reason to search. */

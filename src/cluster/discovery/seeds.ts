@@ -6,10 +6,10 @@
  * is empty keeps its last addresses. No source is asked twice at the same time.
  */
 
-import { Backoff } from '../../base/backoff.js';
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import { oneLine } from '../../base/text/one-line.js';
+import { Backoff } from '../../base/backoff.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { oneLine } from '../../base/text/one-line.ts';
 
 /** How long a source of seed addresses may take to answer, milliseconds. The command-line tools of
  * clouds need several seconds. */

@@ -2,8 +2,8 @@
  * The timing of gossip, and its interfaces to the rest of the node.
  */
 
-import type { Rng } from '../../base/rng.js';
-import type { Signer } from '../../base/signer.js';
+import type { Rng } from '../../base/rng.ts';
+import type { Signer } from '../../base/signer.ts';
 
 /** The timing of gossip's failure detector. With these values, a cluster of five declares a member
  * dead within three seconds. All waits grow when this server's own health is bad (Lifeguard). */

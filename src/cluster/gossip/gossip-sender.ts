@@ -7,24 +7,24 @@
  * (Lifeguard's buddy system).
  */
 
-import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { Rng } from '../../base/rng.js';
-import { hashOf } from '../../replica/links/probe-topology.js';
+import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { Rng } from '../../base/rng.ts';
+import { hashOf } from '../../replica/links/probe-topology.ts';
 import {
   type DigestRow,
   digestRowsMax,
   encodeGossip,
   type GossipBody,
   recordsMax,
-} from '../../transport/messages/gossip-codec.js';
-import type { MembershipUpdate, SignedRecord } from '../../transport/messages/member-record.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { OwnRecord } from './record-verifier.js';
-import type { Liveness, UpdateVerdict } from './rules/liveness.js';
-import type { LocalHealth } from './rules/local-health.js';
-import type { RecordTable } from './rules/table.js';
-import { timesMaxFor, UpdateQueue } from './rules/update-queue.js';
+} from '../../transport/messages/gossip-codec.ts';
+import type { MembershipUpdate, SignedRecord } from '../../transport/messages/member-record.ts';
+import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { OwnRecord } from './record-verifier.ts';
+import type { Liveness, UpdateVerdict } from './rules/liveness.ts';
+import type { LocalHealth } from './rules/local-health.ts';
+import type { RecordTable } from './rules/table.ts';
+import { timesMaxFor, UpdateQueue } from './rules/update-queue.ts';
 
 /** How many members receive a new update at once (the fanout). */
 const spreadWidth = 3;

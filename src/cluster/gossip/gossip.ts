@@ -10,36 +10,36 @@
  * per second does not depend on the number of servers.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { Log } from '../../base/log.js';
-import type { DiskFitness } from '../../proto/client/problems.js';
-import { addressesForRemote } from '../../proto/client/remote-view.js';
-import type { Tags } from '../../proto/client/tags.js';
-import type { Configuration, MemberId, MemberInfo } from '../../raft/types.js';
-import { ClusterClock } from '../../replica/leases/cluster-clock.js';
-import type { Peers } from '../../replica/links/peers.js';
-import { ProbeGraph } from '../../replica/links/probe-topology.js';
-import type { GossipOfReplica } from '../../replica/replica.js';
-import { decodeGossip, type GossipBody } from '../../transport/messages/gossip-codec.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { Log } from '../../base/log.ts';
+import type { DiskFitness } from '../../proto/client/problems.ts';
+import { addressesForRemote } from '../../proto/client/remote-view.ts';
+import type { Tags } from '../../proto/client/tags.ts';
+import type { Configuration, MemberId, MemberInfo } from '../../raft/types.ts';
+import { ClusterClock } from '../../replica/leases/cluster-clock.ts';
+import type { Peers } from '../../replica/links/peers.ts';
+import { ProbeGraph } from '../../replica/links/probe-topology.ts';
+import type { GossipOfReplica } from '../../replica/replica.ts';
+import { decodeGossip, type GossipBody } from '../../transport/messages/gossip-codec.ts';
 import type {
   MemberRecord,
   SignedRecord,
   StateHash,
-} from '../../transport/messages/member-record.js';
-import { decodeSignedRecord, encodeSignedRecord } from '../../transport/messages/record-codec.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { HealthSource } from '../membership/member-tracker.js';
-import type { GossipStatus } from '../membership/planner/plan.js';
-import { type GossipPorts, gossipTiming } from './gossip-options.js';
-import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.js';
-import type { OtherClusters } from './other-clusters.js';
-import { Prober } from './prober.js';
-import { RecentEvents } from './recent-events.js';
-import { type OwnFacts, OwnRecord, RecordVerifier } from './record-verifier.js';
-import { Liveness } from './rules/liveness.js';
-import { LocalHealth } from './rules/local-health.js';
-import { RecordTable } from './rules/table.js';
+} from '../../transport/messages/member-record.ts';
+import { decodeSignedRecord, encodeSignedRecord } from '../../transport/messages/record-codec.ts';
+import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { HealthSource } from '../membership/member-tracker.ts';
+import type { GossipStatus } from '../membership/planner/plan.ts';
+import { type GossipPorts, gossipTiming } from './gossip-options.ts';
+import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.ts';
+import type { OtherClusters } from './other-clusters.ts';
+import { Prober } from './prober.ts';
+import { RecentEvents } from './recent-events.ts';
+import { type OwnFacts, OwnRecord, RecordVerifier } from './record-verifier.ts';
+import { Liveness } from './rules/liveness.ts';
+import { LocalHealth } from './rules/local-health.ts';
+import { RecordTable } from './rules/table.ts';
 
 /** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
 const loopDelayReportedMillis = 64;

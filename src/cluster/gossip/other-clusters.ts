@@ -8,12 +8,12 @@
  * such a server is announced or answers. At most `clustersMax` are listed: the clusters met first.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import { secondClusterWarning } from '../../proto/client/cluster-advice.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { KeyedTokenBucket } from '../../base/token-bucket.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import { secondClusterWarning } from '../../proto/client/cluster-advice.ts';
+import type { Handshake, PeerId } from '../../transport/transport.ts';
 
 /** The maximum number of other clusters, and of servers counted in each. */
 const clustersMax = 8;

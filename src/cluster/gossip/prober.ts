@@ -9,12 +9,12 @@
  * Source: SWIM (2002), 4.1 and 4.3; Lifeguard (2018), 4.1.
  */
 
-import { afterEvents, type Timer } from '../../base/clock.js';
-import type { Rng } from '../../base/rng.js';
-import type { Ack } from '../../transport/messages/gossip-codec.js';
-import type { PeerId } from '../../transport/transport.js';
-import { gossipTiming } from './gossip-options.js';
-import { shuffled, type UpdatesDeps } from './gossip-sender.js';
+import { afterEvents, type Timer } from '../../base/clock.ts';
+import type { Rng } from '../../base/rng.ts';
+import type { Ack } from '../../transport/messages/gossip-codec.ts';
+import type { PeerId } from '../../transport/transport.ts';
+import { gossipTiming } from './gossip-options.ts';
+import { shuffled, type UpdatesDeps } from './gossip-sender.ts';
 
 /** How many other members are asked to ping a peer that has not answered (SWIM's indirect
  * probe). */

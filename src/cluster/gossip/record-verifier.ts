@@ -6,14 +6,14 @@
  * Invariant: no record enters without its author's signature.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Rng } from '../../base/rng.js';
-import type { Signer } from '../../base/signer.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { MemberRecord, SignedRecord } from '../../transport/messages/member-record.js';
-import { encodeRecord, signedBytes } from '../../transport/messages/record-codec.js';
-import type { OtherClusters } from './other-clusters.js';
-import type { RecordTable } from './rules/table.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Rng } from '../../base/rng.ts';
+import type { Signer } from '../../base/signer.ts';
+import { KeyedTokenBucket } from '../../base/token-bucket.ts';
+import type { MemberRecord, SignedRecord } from '../../transport/messages/member-record.ts';
+import { encodeRecord, signedBytes } from '../../transport/messages/record-codec.ts';
+import type { OtherClusters } from './other-clusters.ts';
+import type { RecordTable } from './rules/table.ts';
 
 /** The rate limit of signature checks for untrusted senders: about a fiftieth of a core. */
 const checkRate = { burst: 100, perSecond: 100 };

@@ -6,15 +6,15 @@
  * from a partition reports all others as dead, and each of them would otherwise fail for a moment.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { ClusterMember } from '../../proto/client/member-events.js';
-import type { MemberInfo } from '../../raft/types.js';
-import type { Outcome } from '../../replica/api.js';
-import type { Peers } from '../../replica/links/peers.js';
-import type { PeerId } from '../../transport/transport.js';
-import type { Gossip } from './gossip.js';
-import { gossipTiming } from './gossip-options.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { ClusterMember } from '../../proto/client/member-events.ts';
+import type { MemberInfo } from '../../raft/types.ts';
+import type { Outcome } from '../../replica/api.ts';
+import type { Peers } from '../../replica/links/peers.ts';
+import type { PeerId } from '../../transport/transport.ts';
+import type { Gossip } from './gossip.ts';
+import { gossipTiming } from './gossip-options.ts';
 
 /** The version of the state machine whose programs have tags, events and messages. */
 export const fleetVersion = 2;

@@ -4,15 +4,15 @@
  * signed record to every server.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { DiskFitness } from '../../proto/client/problems.js';
-import type { ScrubReport } from '../../replica/health/scrub-report.js';
-import type { Replica } from '../../replica/replica.js';
-import type { WriteTimes } from '../../storage/log/log-store.js';
-import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.js';
-import type { MembershipRunner } from '../membership/membership-runner.js';
-import type { Gossip } from './gossip.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { DiskFitness } from '../../proto/client/problems.ts';
+import type { ScrubReport } from '../../replica/health/scrub-report.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { WriteTimes } from '../../storage/log/log-store.ts';
+import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.ts';
+import type { MembershipRunner } from '../membership/membership-runner.ts';
+import type { Gossip } from './gossip.ts';
 
 /** The interval between two samples of this member's disk and round-trip times, milliseconds. */
 const sampleMillis = 1000;

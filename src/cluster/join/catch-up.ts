@@ -4,9 +4,9 @@
  * log. It logs at most one line a second.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { Index } from '../../raft/types.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { Index } from '../../raft/types.ts';
 
 /** The minimum time between two log lines about the progress, milliseconds. */
 const reportEveryMillis = 1000;

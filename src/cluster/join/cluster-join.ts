@@ -5,16 +5,16 @@
  * server is no reason to.
  */
 
-import { Backoff } from '../../base/backoff.js';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { type ClusterContact, chooseCluster } from '../../proto/client/cluster-advice.js';
-import { peerProtocol } from '../../replica/links/peers.js';
-import type { ControlMessage } from '../../transport/messages/peer-messages.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
-import type { ProbedServer, ProbeResult, Search } from '../discovery/address-prober.js';
-import type { Seeds } from '../discovery/seeds.js';
-import type { ControlResult } from '../operator/control-requests.js';
-import type { JoinDeps } from './join-deps.js';
+import { Backoff } from '../../base/backoff.ts';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
+import { type ClusterContact, chooseCluster } from '../../proto/client/cluster-advice.ts';
+import { peerProtocol } from '../../replica/links/peers.ts';
+import type { ControlMessage } from '../../transport/messages/peer-messages.ts';
+import type { Handshake, PeerId } from '../../transport/transport.ts';
+import type { ProbedServer, ProbeResult, Search } from '../discovery/address-prober.ts';
+import type { Seeds } from '../discovery/seeds.ts';
+import type { ControlResult } from '../operator/control-requests.ts';
+import type { JoinDeps } from './join-deps.ts';
 
 /** How long admission may take, milliseconds. An election may be in progress. */
 const admissionMillisMax = 25_000;

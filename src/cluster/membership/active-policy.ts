@@ -6,11 +6,11 @@
  * together.
  */
 
-import type { MemberStatus, PolicyRow } from '../../proto/client/client-messages.js';
-import type { OperatorResponse } from '../../proto/client/operator-methods.js';
-import { validatePolicySettings } from '../../state/cluster/policy-settings.js';
-import type { PolicySetting } from '../../state/commands/cluster-commands.js';
-import type { PolicyState } from '../../state/snapshots/state-rows.js';
+import type { MemberStatus, PolicyRow } from '../../proto/client/client-messages.ts';
+import type { OperatorResponse } from '../../proto/client/operator-methods.ts';
+import { validatePolicySettings } from '../../state/cluster/policy-settings.ts';
+import type { PolicySetting } from '../../state/commands/cluster-commands.ts';
+import type { PolicyState } from '../../state/snapshots/state-rows.ts';
 import {
   checkPolicy,
   defaultPolicy,
@@ -20,7 +20,7 @@ import {
   type PolicyEntry,
   parsePolicy,
   readPolicy,
-} from './planner/policy.js';
+} from './planner/policy.ts';
 
 /** The value that removes a setting from the log. */
 const resetValue = 'default';

@@ -5,11 +5,11 @@
  * membership planner has to wait before it tries again, longer each time.
  */
 
-import { Backoff } from '../../base/backoff.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { MemberId, Term } from '../../raft/types.js';
-import type { Outcome } from '../../replica/api.js';
-import type { PartDeps } from '../../replica/part-deps.js';
+import { Backoff } from '../../base/backoff.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { MemberId, Term } from '../../raft/types.ts';
+import type { Outcome } from '../../replica/api.ts';
+import type { PartDeps } from '../../replica/part-deps.ts';
 
 /** How long a leadership transfer may take, milliseconds: catching up and one election. */
 const transferMillisMax = 5000;

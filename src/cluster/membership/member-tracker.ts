@@ -8,10 +8,10 @@
  * a minute does not find all members dead.
  */
 
-import type { Log } from '../../base/log.js';
-import type { CoreStatus } from '../../raft/core.js';
-import type { Index, MemberId } from '../../raft/types.js';
-import { RecentEvents } from '../gossip/recent-events.js';
+import type { Log } from '../../base/log.ts';
+import type { CoreStatus } from '../../raft/core.ts';
+import type { Index, MemberId } from '../../raft/types.ts';
+import { RecentEvents } from '../gossip/recent-events.ts';
 import {
   isDead,
   isLagging,
@@ -20,15 +20,15 @@ import {
   sharedNames,
   symptomsOf,
   whyPaused,
-} from './planner/member-health.js';
+} from './planner/member-health.ts';
 import {
   type GossipStatus,
   type MemberReport,
   type MemberView,
   nameOf,
   type PlannerInput,
-} from './planner/plan.js';
-import type { MembershipPolicy } from './planner/policy.js';
+} from './planner/plan.ts';
+import type { MembershipPolicy } from './planner/policy.ts';
 
 /** The most time that one observation adds to a member's durations, milliseconds: five times the
  * interval between observations. */

@@ -7,11 +7,11 @@
  * applied here. So the server keeps that id, whatever happens to this leader.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import type { PlanReport, WhyReport } from '../../proto/client/client-messages.js';
-import { membersMeantBy } from '../../proto/client/member-reference.js';
-import type { OperatorResponse } from '../../proto/client/operator-methods.js';
-import type { CoreStatus } from '../../raft/core.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { PlanReport, WhyReport } from '../../proto/client/client-messages.ts';
+import { membersMeantBy } from '../../proto/client/member-reference.ts';
+import type { OperatorResponse } from '../../proto/client/operator-methods.ts';
+import type { CoreStatus } from '../../raft/core.ts';
 import {
   type Configuration,
   type Index,
@@ -20,24 +20,24 @@ import {
   type MemberInfo,
   noMember,
   type Term,
-} from '../../raft/types.js';
-import type { Outcome } from '../../replica/api.js';
-import type { Driver, RejectedRequest } from '../../replica/consensus/driver.js';
-import type { PartDeps } from '../../replica/part-deps.js';
-import type { MembershipChanges, Replica } from '../../replica/replica.js';
-import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.js';
-import { type Answer, LeaderTransfer } from './leader-transfer.js';
-import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.js';
-import { planDrain, planUndrain, whyNotStop } from './planner/draining.js';
-import { explainPlan, explainRemovals } from './planner/explain.js';
-import { hasRoomToJoin } from './planner/joining.js';
-import { handOver, lastingObstacleOf, successorOf } from './planner/leadership.js';
-import { type LeaveRequest, planLeave, type RequestStep } from './planner/leaving.js';
-import { isDrained, isReady, nameStatus, problemOf } from './planner/member-health.js';
-import { namesOf, type PlannerInput, rest, type WantedTransfer } from './planner/plan.js';
-import { plan } from './planner/planner.js';
-import { planStop } from './planner/stopping.js';
-import { explainMember, unknownMember } from './planner/why.js';
+} from '../../raft/types.ts';
+import type { Outcome } from '../../replica/api.ts';
+import type { Driver, RejectedRequest } from '../../replica/consensus/driver.ts';
+import type { PartDeps } from '../../replica/part-deps.ts';
+import type { MembershipChanges, Replica } from '../../replica/replica.ts';
+import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.ts';
+import { type Answer, LeaderTransfer } from './leader-transfer.ts';
+import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.ts';
+import { planDrain, planUndrain, whyNotStop } from './planner/draining.ts';
+import { explainPlan, explainRemovals } from './planner/explain.ts';
+import { hasRoomToJoin } from './planner/joining.ts';
+import { handOver, lastingObstacleOf, successorOf } from './planner/leadership.ts';
+import { type LeaveRequest, planLeave, type RequestStep } from './planner/leaving.ts';
+import { isDrained, isReady, nameStatus, problemOf } from './planner/member-health.ts';
+import { namesOf, type PlannerInput, rest, type WantedTransfer } from './planner/plan.ts';
+import { plan } from './planner/planner.ts';
+import { planStop } from './planner/stopping.ts';
+import { explainMember, unknownMember } from './planner/why.ts';
 
 /** How often the leader checks whether a change is needed, milliseconds. */
 const planEveryMillis = 100;

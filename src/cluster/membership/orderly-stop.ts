@@ -7,14 +7,14 @@
  * stops quickly, together or in turn. Source: docs/adr/0010.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { memberReference } from '../../proto/client/member-reference.js';
-import { isVoter, voteResult } from '../../raft/configuration/quorum.js';
-import { type MemberId, type MemberInfo, noMember } from '../../raft/types.js';
-import type { Transport } from '../../transport/transport.js';
-import type { Gossip } from '../gossip/gossip.js';
-import type { Control } from '../operator/control.js';
-import type { ClusterReplica } from './membership-runner.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { memberReference } from '../../proto/client/member-reference.ts';
+import { isVoter, voteResult } from '../../raft/configuration/quorum.ts';
+import { type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { Gossip } from '../gossip/gossip.ts';
+import type { Control } from '../operator/control.ts';
+import type { ClusterReplica } from './membership-runner.ts';
 
 /** The longest time from the call of a stop to the end of its handover, milliseconds. With the
  * three seconds for closing, this fits the ten seconds of grace that Docker gives. */

@@ -7,11 +7,11 @@
  * were sent. A message that comes after its gap was skipped is dropped.
  */
 
-import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { MessageLane } from '../../base/message-lane.js';
-import { bytesOf, costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.js';
-import type { PeerId } from '../../transport/transport.js';
+import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { MessageLane } from '../../base/message-lane.ts';
+import { bytesOf, costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.ts';
+import type { PeerId } from '../../transport/transport.ts';
 
 /** How long a missing message is waited for, milliseconds: more than a relay adds, also between
  * continents. */

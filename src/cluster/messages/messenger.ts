@@ -8,23 +8,23 @@
  * close the link. Source: docs/adr/0002.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { Meters } from '../../base/metrics/meters.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import type { Rng } from '../../base/rng.js';
-import type { Peers } from '../../replica/links/peers.js';
+import type { Clock } from '../../base/clock.ts';
+import { Meters } from '../../base/metrics/meters.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import type { Rng } from '../../base/rng.ts';
+import type { Peers } from '../../replica/links/peers.ts';
 import {
   decodeEnvelope,
   encodeEnvelope,
   type Message,
   type MessageEnvelope,
   type RoutedEnvelope,
-} from '../../transport/messages/envelope-codec.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { Gossip } from '../gossip/gossip.js';
-import { fleetVersion, type Members, type Roster } from '../gossip/roster.js';
-import { Inbox } from './inbox.js';
-import { Outbox, type Outgoing, type Place } from './outbox.js';
+} from '../../transport/messages/envelope-codec.ts';
+import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { Gossip } from '../gossip/gossip.ts';
+import { fleetVersion, type Members, type Roster } from '../gossip/roster.ts';
+import { Inbox } from './inbox.ts';
+import { Outbox, type Outgoing, type Place } from './outbox.ts';
 
 /** The most members that relay one frame. The first may lack a link too. */
 const hopsMax = 2;

@@ -6,12 +6,12 @@
  * Invariant: a receiver that takes nothing holds up the others for at most `stalledMillis`.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { Queue } from '../../base/collections/queue.js';
-import { MessageLane } from '../../base/message-lane.js';
-import type { Rng } from '../../base/rng.js';
-import { bytesOf, costOf, type Message } from '../../transport/messages/envelope-codec.js';
-import type { PeerId } from '../../transport/transport.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { Queue } from '../../base/collections/queue.ts';
+import { MessageLane } from '../../base/message-lane.ts';
+import type { Rng } from '../../base/rng.ts';
+import { bytesOf, costOf, type Message } from '../../transport/messages/envelope-codec.ts';
+import type { PeerId } from '../../transport/transport.ts';
 
 /** How often a receiver with a full window is asked for an acknowledgement, milliseconds. The last
  * messages or their acknowledgement may have been lost with a link. */

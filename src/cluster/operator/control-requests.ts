@@ -5,10 +5,10 @@
  * loss of the link, by its deadline, or by `stop`.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Refs } from '../../replica/consensus/driver.js';
-import type { ControlMessage } from '../../transport/messages/peer-messages.js';
-import type { PeerId } from '../../transport/transport.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { Refs } from '../../replica/consensus/driver.ts';
+import type { ControlMessage } from '../../transport/messages/peer-messages.ts';
+import type { PeerId } from '../../transport/transport.ts';
 
 /** A message that ends a request. */
 export type ControlResponse = Extract<

@@ -4,33 +4,33 @@
  * notifies removed servers. These messages are rare. Only a change of leader causes a retry.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { membersMeantBy } from '../../proto/client/member-reference.js';
-import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
-import { type Index, type MemberId, noMember } from '../../raft/types.js';
-import type { OperatorAnswer, Outcome, ReplicaApi } from '../../replica/api.js';
-import type { Refs } from '../../replica/consensus/driver.js';
-import type { Peers } from '../../replica/links/peers.js';
-import { stopping } from '../../replica/replica.js';
-import { givenUpError } from '../../state/cluster/lifecycle.js';
-import type { Tombstone } from '../../state/snapshots/state-rows.js';
+import type { Clock } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { membersMeantBy } from '../../proto/client/member-reference.ts';
+import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.ts';
+import { type Index, type MemberId, noMember } from '../../raft/types.ts';
+import type { OperatorAnswer, Outcome, ReplicaApi } from '../../replica/api.ts';
+import type { Refs } from '../../replica/consensus/driver.ts';
+import type { Peers } from '../../replica/links/peers.ts';
+import { stopping } from '../../replica/replica.ts';
+import { givenUpError } from '../../state/cluster/lifecycle.ts';
+import type { Tombstone } from '../../state/snapshots/state-rows.ts';
 import {
   controlForRemote,
   decodeControl,
   encodeControl,
   responseBytesMax,
-} from '../../transport/messages/control-codec.js';
-import * as operatorCodec from '../../transport/messages/operator-codec.js';
+} from '../../transport/messages/control-codec.ts';
+import * as operatorCodec from '../../transport/messages/operator-codec.ts';
 import type {
   BootstrapMessage,
   ControlMessage,
   DiscoveryReply,
-} from '../../transport/messages/peer-messages.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { ClusterReplica } from '../membership/membership-runner.js';
-import { ControlRequests, type ControlResponse } from './control-requests.js';
-import { executeAsLeader } from './leader-operations.js';
+} from '../../transport/messages/peer-messages.ts';
+import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { ClusterReplica } from '../membership/membership-runner.ts';
+import { ControlRequests, type ControlResponse } from './control-requests.ts';
+import { executeAsLeader } from './leader-operations.ts';
 
 /** How long the leader may take to answer a forwarded request, milliseconds. */
 const answerMillisMax = 22_000;

@@ -3,13 +3,13 @@
  * request names, and calls the membership runner. `Control` brings the requests to the leader.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { membersMeantBy } from '../../proto/client/member-reference.js';
-import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
-import { type MemberId, noMember } from '../../raft/types.js';
-import type { OperatorAnswer } from '../../replica/api.js';
-import { type Answer, leadsNow } from '../membership/leader-transfer.js';
-import type { ClusterReplica } from '../membership/membership-runner.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { membersMeantBy } from '../../proto/client/member-reference.ts';
+import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.ts';
+import { type MemberId, noMember } from '../../raft/types.ts';
+import type { OperatorAnswer } from '../../replica/api.ts';
+import { type Answer, leadsNow } from '../membership/leader-transfer.ts';
+import type { ClusterReplica } from '../membership/membership-runner.ts';
 
 type Operation<Method extends LeaderMethod> = (
   leader: ClusterReplica,

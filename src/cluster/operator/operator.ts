@@ -7,22 +7,22 @@
  * against. So two concurrent changes cannot produce a policy that neither check would have allowed.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { durationText } from '../../base/text/units.js';
-import type { ClusterStatus, HistoryRow } from '../../proto/client/client-messages.js';
-import { membersMeantBy } from '../../proto/client/member-reference.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { durationText } from '../../base/text/units.ts';
+import type { ClusterStatus, HistoryRow } from '../../proto/client/client-messages.ts';
+import { membersMeantBy } from '../../proto/client/member-reference.ts';
 import {
   type OperatorMethod,
   type OperatorRequest,
   type OperatorResponse,
   validateNames,
-} from '../../proto/client/operator-methods.js';
-import { noMember } from '../../raft/types.js';
-import type { OperatorAnswer, Outcome } from '../../replica/api.js';
-import type { Replica } from '../../replica/replica.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { ActivePolicy } from '../membership/active-policy.js';
-import type { Control } from './control.js';
+} from '../../proto/client/operator-methods.ts';
+import { noMember } from '../../raft/types.ts';
+import type { OperatorAnswer, Outcome } from '../../replica/api.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { ActivePolicy } from '../membership/active-policy.ts';
+import type { Control } from './control.ts';
 
 /** How many times a change of the policy is tried if concurrent changes get into the log first. */
 const policyAttemptsMax = 3;

@@ -7,33 +7,33 @@
  * member ids (identity is on disk before the first vote or append reply).
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import type { Rng } from '../../base/rng.js';
-import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.js';
-import type { Tags } from '../../proto/client/tags.js';
-import type { Configuration, Index, Membership } from '../../raft/types.js';
-import { noMember } from '../../raft/types.js';
-import type { Outcome, ReplicaApi } from '../../replica/api.js';
-import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
-import { type Driver, Refs } from '../../replica/consensus/driver.js';
-import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
-import { termStartsRequest } from '../../replica/health/history-guard.js';
-import { SpaceWaiter } from '../../replica/health/space-waiter.js';
-import { LeaderTracker } from '../../replica/leader-tracker.js';
-import { Peers, type SelfIdentity } from '../../replica/links/peers.js';
+import type { Clock } from '../../base/clock.ts';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { Rng } from '../../base/rng.ts';
+import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.ts';
+import type { Tags } from '../../proto/client/tags.ts';
+import type { Configuration, Index, Membership } from '../../raft/types.ts';
+import { noMember } from '../../raft/types.ts';
+import type { Outcome, ReplicaApi } from '../../replica/api.ts';
+import { handleStoreError } from '../../replica/checkpoints/guarded-store.ts';
+import { type Driver, Refs } from '../../replica/consensus/driver.ts';
+import type { DataDirectory, OpenedLog } from '../../replica/data-directory.ts';
+import { termStartsRequest } from '../../replica/health/history-guard.ts';
+import { SpaceWaiter } from '../../replica/health/space-waiter.ts';
+import { LeaderTracker } from '../../replica/leader-tracker.ts';
+import { Peers, type SelfIdentity } from '../../replica/links/peers.ts';
 import {
   Replica,
   type ReplicaDeps,
   type ReplicaListener,
   type ReplicaOptions,
-} from '../../replica/replica.js';
-import { ChangeNotifier } from '../../replica/watches/change-notifier.js';
-import { mayRejoin } from '../../state/cluster/may-rejoin.js';
-import type { ServerRole } from '../../transport/messages/member-record.js';
+} from '../../replica/replica.ts';
+import { ChangeNotifier } from '../../replica/watches/change-notifier.ts';
+import { mayRejoin } from '../../state/cluster/may-rejoin.ts';
+import type { ServerRole } from '../../transport/messages/member-record.ts';
 import type {
   Channel,
   Handshake,
@@ -41,39 +41,39 @@ import type {
   PeerId,
   Transport,
   TransportHandlers,
-} from '../../transport/transport.js';
-import { type BootstrapPlan, BootstrapRunner } from '../bootstrap/bootstrap-runner.js';
+} from '../../transport/transport.ts';
+import { type BootstrapPlan, BootstrapRunner } from '../bootstrap/bootstrap-runner.ts';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
   type ClusterFormationOptions,
   type NewMembership,
-} from '../bootstrap/cluster-formation.js';
+} from '../bootstrap/cluster-formation.ts';
 import {
   UnusedCluster,
   type UnusedClusterDeps,
   type UnusedClusterOptions,
-} from '../bootstrap/unused-cluster.js';
-import { VoteReport } from '../bootstrap/vote-report.js';
-import { AddressProber, type ProbedServer } from '../discovery/address-prober.js';
-import { PeerSearch } from '../discovery/peer-search.js';
-import { haltIfReplaced, haltIfTold } from '../discovery/replacement.js';
-import { type SeedSource, Seeds } from '../discovery/seeds.js';
-import { Gossip } from '../gossip/gossip.js';
-import type { GossipPorts } from '../gossip/gossip-options.js';
-import { OtherClusters } from '../gossip/other-clusters.js';
-import { Roster } from '../gossip/roster.js';
-import { SelfReport, type SelfReportDeps } from '../gossip/self-report.js';
-import { CatchUp } from '../join/catch-up.js';
-import { ActivePolicy } from '../membership/active-policy.js';
-import { type ClusterReplica, MembershipRunner } from '../membership/membership-runner.js';
-import { OrderlyStop } from '../membership/orderly-stop.js';
-import type { MembershipPolicy } from '../membership/planner/policy.js';
-import { Messenger } from '../messages/messenger.js';
-import { Control } from '../operator/control.js';
-import { Operator } from '../operator/operator.js';
-import { replicaApi } from './replica-api.js';
-import { backupStatus, clusterStatus } from './status.js';
+} from '../bootstrap/unused-cluster.ts';
+import { VoteReport } from '../bootstrap/vote-report.ts';
+import { AddressProber, type ProbedServer } from '../discovery/address-prober.ts';
+import { PeerSearch } from '../discovery/peer-search.ts';
+import { haltIfReplaced, haltIfTold } from '../discovery/replacement.ts';
+import { type SeedSource, Seeds } from '../discovery/seeds.ts';
+import { Gossip } from '../gossip/gossip.ts';
+import type { GossipPorts } from '../gossip/gossip-options.ts';
+import { OtherClusters } from '../gossip/other-clusters.ts';
+import { Roster } from '../gossip/roster.ts';
+import { SelfReport, type SelfReportDeps } from '../gossip/self-report.ts';
+import { CatchUp } from '../join/catch-up.ts';
+import { ActivePolicy } from '../membership/active-policy.ts';
+import { type ClusterReplica, MembershipRunner } from '../membership/membership-runner.ts';
+import { OrderlyStop } from '../membership/orderly-stop.ts';
+import type { MembershipPolicy } from '../membership/planner/policy.ts';
+import { Messenger } from '../messages/messenger.ts';
+import { Control } from '../operator/control.ts';
+import { Operator } from '../operator/operator.ts';
+import { replicaApi } from './replica-api.ts';
+import { backupStatus, clusterStatus } from './status.ts';
 
 /** Settings of a node. */
 export interface ClusterNodeOptions

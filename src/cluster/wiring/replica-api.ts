@@ -3,19 +3,19 @@
  * is none until the server is in a cluster, and a snapshot replaces it.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Meters } from '../../base/metrics/meters.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import type { CommandOutcome, Outcome, ReplicaApi, ReplicaDetails } from '../../replica/api.js';
-import type { LeaderTracker } from '../../replica/leader-tracker.js';
-import type { Peers } from '../../replica/links/peers.js';
-import { type LocalReadsDeps, localReads } from '../../replica/reads/local-reads.js';
-import type { Replica } from '../../replica/replica.js';
-import type { ChangeNotifier } from '../../replica/watches/change-notifier.js';
-import type { Transport } from '../../transport/transport.js';
-import type { Gossip } from '../gossip/gossip.js';
-import type { Control } from '../operator/control.js';
-import type { Operator } from '../operator/operator.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import type { CommandOutcome, Outcome, ReplicaApi, ReplicaDetails } from '../../replica/api.ts';
+import type { LeaderTracker } from '../../replica/leader-tracker.ts';
+import type { Peers } from '../../replica/links/peers.ts';
+import { type LocalReadsDeps, localReads } from '../../replica/reads/local-reads.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { ChangeNotifier } from '../../replica/watches/change-notifier.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { Gossip } from '../gossip/gossip.ts';
+import type { Control } from '../operator/control.ts';
+import type { Operator } from '../operator/operator.ts';
 
 export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly serving: () => Outcome<Replica>;

@@ -4,17 +4,17 @@
  * a cluster.
  */
 
-import { futureBackupMillisMax } from '../../base/limits.js';
-import type { ClusterStatus, Health, MemberStatus } from '../../proto/client/client-messages.js';
-import { isVoter } from '../../raft/configuration/quorum.js';
-import type { CoreStatus } from '../../raft/core.js';
-import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.js';
-import { whyNoLeader } from '../../replica/leader-tracker.js';
-import type { Peers } from '../../replica/links/peers.js';
-import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.js';
-import type { HealthSource } from '../membership/member-tracker.js';
-import type { ClusterReplica } from '../membership/membership-runner.js';
-import { toleranceOf } from '../membership/planner/tolerance.js';
+import { futureBackupMillisMax } from '../../base/limits.ts';
+import type { ClusterStatus, Health, MemberStatus } from '../../proto/client/client-messages.ts';
+import { isVoter } from '../../raft/configuration/quorum.ts';
+import type { CoreStatus } from '../../raft/core.ts';
+import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
+import { whyNoLeader } from '../../replica/leader-tracker.ts';
+import type { Peers } from '../../replica/links/peers.ts';
+import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.ts';
+import type { HealthSource } from '../membership/member-tracker.ts';
+import type { ClusterReplica } from '../membership/membership-runner.ts';
+import { toleranceOf } from '../membership/planner/tolerance.ts';
 
 /** In the status, a member without a link for this long counts as dead, or as suspect if gossip has
  * it as alive, milliseconds. */

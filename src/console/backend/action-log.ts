@@ -4,10 +4,10 @@
  * Invariant: as everywhere in the log, there are no keys, values or passwords.
  */
 
-import type { UnaryMethod } from '../../api/grpc/methods.js';
-import type { Log } from '../../base/log.js';
-import { oneLine } from '../../base/text/one-line.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { UnaryMethod } from '../../api/grpc/methods.ts';
+import type { Log } from '../../base/log.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 
 type Names = Readonly<Record<'name' | 'stream' | 'group' | 'text' | 'address', string>>;
 

@@ -8,10 +8,10 @@
 import type { ServerResponse } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import type { Call } from '../../api/grpc/methods.js';
-import { failure } from '../../api/quorate/calls.js';
-import type { Clock } from '../../base/clock.js';
-import { Tickets } from './tickets.js';
+import type { Call } from '../../api/grpc/methods.ts';
+import { failure } from '../../api/quorate/calls.ts';
+import type { Clock } from '../../base/clock.ts';
+import { Tickets } from './tickets.ts';
 
 /** How long a finished backup waits for its download, milliseconds. */
 const keptMillis = 5 * 60_000;

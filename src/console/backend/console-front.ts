@@ -7,14 +7,14 @@
  * the console is set to `write`.
  */
 
-import { type Authorizer, Principal, wrongPassword } from '../../api/auth/authorizer.js';
-import { validateOrigin } from '../../api/auth/foreign-page.js';
-import { serviceOf } from '../../api/auth/guarded-calls.js';
-import type { LoginResult } from '../../api/auth/logins.js';
-import type { Front } from '../../api/common/front.js';
-import type { Call, Service, UnaryMethod } from '../../api/grpc/methods.js';
-import { type Exchange, isForConsole } from '../../api/http/http-exchange.js';
-import { answerJson, type JsonGatewayDeps, sendError } from '../../api/http/json-gateway.js';
+import { type Authorizer, Principal, wrongPassword } from '../../api/auth/authorizer.ts';
+import { validateOrigin } from '../../api/auth/foreign-page.ts';
+import { serviceOf } from '../../api/auth/guarded-calls.ts';
+import type { LoginResult } from '../../api/auth/logins.ts';
+import type { Front } from '../../api/common/front.ts';
+import type { Call, Service, UnaryMethod } from '../../api/grpc/methods.ts';
+import { type Exchange, isForConsole } from '../../api/http/http-exchange.ts';
+import { answerJson, type JsonGatewayDeps, sendError } from '../../api/http/json-gateway.ts';
 import {
   badRequest,
   failure,
@@ -22,33 +22,33 @@ import {
   malformed,
   orFail,
   shortText,
-} from '../../api/quorate/calls.js';
-import { browsing, errorOf } from '../../api/quorate/methods/browsing.js';
-import { memberCall } from '../../api/quorate/methods/member-calls.js';
-import type { Clock, Timer } from '../../base/clock.js';
-import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import { loginBytesMax } from '../../base/limits.js';
-import type { Log } from '../../base/log.js';
-import type { Meters } from '../../base/metrics/meters.js';
+} from '../../api/quorate/calls.ts';
+import { browsing, errorOf } from '../../api/quorate/methods/browsing.ts';
+import { memberCall } from '../../api/quorate/methods/member-calls.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import { loginBytesMax } from '../../base/limits.ts';
+import type { Log } from '../../base/log.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
 import {
   ConsoleDefinition,
   type Ticket,
   type WaitingServer,
-} from '../../proto/generated/quorate/console/v1/console.js';
+} from '../../proto/generated/quorate/console/v1/console.ts';
 import {
   type AuthenticateRequest,
   QuorateDefinition,
-} from '../../proto/generated/quorate/v1/quorate.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import { actions, logged } from './action-log.js';
-import { Backups, type SaveBackup } from './backups.js';
-import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.js';
-import { EventStreams } from './event-streams.js';
-import { leaseQueries } from './lease-queries.js';
-import { LoadHistory, sampleMillis } from './load-history.js';
-import { type PageFile, securityHeaders, sendFile } from './responses.js';
-import { Tickets } from './tickets.js';
-import type { Timeline } from './timeline.js';
+} from '../../proto/generated/quorate/v1/quorate.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import { actions, logged } from './action-log.ts';
+import { Backups, type SaveBackup } from './backups.ts';
+import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.ts';
+import { EventStreams } from './event-streams.ts';
+import { leaseQueries } from './lease-queries.ts';
+import { LoadHistory, sampleMillis } from './load-history.ts';
+import { type PageFile, securityHeaders, sendFile } from './responses.ts';
+import { Tickets } from './tickets.ts';
+import type { Timeline } from './timeline.ts';
 
 /** How long a sign-in link is valid, milliseconds. `sessionMillis` is
  * how long a session lasts. */

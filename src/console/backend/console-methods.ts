@@ -2,15 +2,15 @@
  * Answers the console's own queries about the servers, the users and the past of a key.
  */
 
-import type { Handlers } from '../../api/auth/guarded-calls.js';
-import { statusFor } from '../../api/common/api.js';
+import type { Handlers } from '../../api/auth/guarded-calls.ts';
+import { statusFor } from '../../api/common/api.ts';
 import {
   type BrowsingDeps,
   browsing,
   nameOf,
   rowsMax,
-} from '../../api/quorate/methods/browsing.js';
-import type { MemberAnswers } from '../../api/quorate/methods/member-calls.js';
+} from '../../api/quorate/methods/browsing.ts';
+import type { MemberAnswers } from '../../api/quorate/methods/member-calls.ts';
 import type {
   ConsoleDefinition,
   LoadRequest,
@@ -18,11 +18,11 @@ import type {
   TimelineRequest,
   TimelineResponse,
   Versions_Version,
-} from '../../proto/generated/quorate/console/v1/console.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import { authReport } from '../../state/commands/auth-commands.js';
-import { clusterLoad, type LoadHistory, stepFor } from './load-history.js';
-import { clusterEvents } from './timeline.js';
+} from '../../proto/generated/quorate/console/v1/console.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import { authReport } from '../../state/commands/auth-commands.ts';
+import { clusterLoad, type LoadHistory, stepFor } from './load-history.ts';
+import { clusterEvents } from './timeline.ts';
 
 /** Handlers for a subset of the methods of the console's gRPC service. */
 export type ConsoleMethods = Partial<Handlers<ConsoleDefinition>>;

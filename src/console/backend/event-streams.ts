@@ -9,15 +9,15 @@
  */
 
 import { createHash } from 'node:crypto';
-import { type Call, isFull, type UnaryMethod } from '../../api/grpc/methods.js';
-import { badRequest, failure } from '../../api/quorate/calls.js';
-import { errorOf } from '../../api/quorate/methods/browsing.js';
-import { Slices } from '../../api/quorate/methods/slices.js';
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import { type Query, Update } from '../../proto/generated/quorate/console/v1/console.js';
-import type { GrpcError } from '../../proto/grpc/grpc-status.js';
-import { encode, type Writable } from '../../proto/protobuf.js';
+import { type Call, isFull, type UnaryMethod } from '../../api/grpc/methods.ts';
+import { badRequest, failure } from '../../api/quorate/calls.ts';
+import { errorOf } from '../../api/quorate/methods/browsing.ts';
+import { Slices } from '../../api/quorate/methods/slices.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { type Query, Update } from '../../proto/generated/quorate/console/v1/console.ts';
+import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
+import { encode, type Writable } from '../../proto/protobuf.ts';
 
 /** Most open streams, and most queries in each. */
 const readersMax = 32;

@@ -5,22 +5,22 @@
  * includes a key without a lease, which holds the lock until it is deleted.
  */
 
-import { etcdQueueOf, etcdSuffixOf, type LockQueue } from '../../api/common/lock-turn.js';
-import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/methods/browsing.js';
-import { queueOf } from '../../api/quorate/methods/lock-methods.js';
-import { Slices } from '../../api/quorate/methods/slices.js';
-import { unlessThrown } from '../../base/errors.js';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import { byteText, fromUtf8Text, textBytes } from '../../base/text/byte-text.js';
-import { excerpt, finderOf } from '../../base/text/excerpts.js';
-import { parseShardKey, shardsPrefix } from '../../proto/client/shard-keys.js';
+import { etcdQueueOf, etcdSuffixOf, type LockQueue } from '../../api/common/lock-turn.ts';
+import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/methods/browsing.ts';
+import { queueOf } from '../../api/quorate/methods/lock-methods.ts';
+import { Slices } from '../../api/quorate/methods/slices.ts';
+import { unlessThrown } from '../../base/errors.ts';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
+import { byteText, fromUtf8Text, textBytes } from '../../base/text/byte-text.ts';
+import { excerpt, finderOf } from '../../base/text/excerpts.ts';
+import { parseShardKey, shardsPrefix } from '../../proto/client/shard-keys.ts';
 import type {
   Leases_Lease,
   Locks_Queue,
   NamesRequest,
   Shards_Owner,
-} from '../../proto/generated/quorate/console/v1/console.js';
-import type { ConsoleMethods, QueryDeps } from './console-methods.js';
+} from '../../proto/generated/quorate/console/v1/console.ts';
+import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
 
 /** The most leases in one page of the list. `keysListedMax` is the most keys that are named for
  * each lease. */

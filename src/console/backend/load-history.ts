@@ -5,10 +5,10 @@
  * Invariant: it keeps at most `samplesMax` samples, which take less than a megabyte.
  */
 
-import { firstIndex } from '../../base/collections/search.js';
-import { waitingMethods } from '../../base/metrics/activity.js';
-import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/metrics/meters.js';
-import type { LoadSample, RevisionTime } from '../../proto/generated/quorate/console/v1/console.js';
+import { firstIndex } from '../../base/collections/search.ts';
+import { waitingMethods } from '../../base/metrics/activity.ts';
+import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/metrics/meters.ts';
+import type { LoadSample, RevisionTime } from '../../proto/generated/quorate/console/v1/console.ts';
 
 /** The time between two samples, milliseconds. */
 export const sampleMillis = 5000;

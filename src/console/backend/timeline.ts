@@ -8,12 +8,12 @@
  * is counted, so a flood of one event does not push out the others.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log, LogFields } from '../../base/log.js';
-import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
-import { TimelineEvent } from '../../proto/generated/quorate/console/v1/console.js';
-import { encode } from '../../proto/protobuf.js';
-import { describeEvent } from './event-sentences.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log, LogFields } from '../../base/log.ts';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
+import { TimelineEvent } from '../../proto/generated/quorate/console/v1/console.ts';
+import { encode } from '../../proto/protobuf.ts';
+import { describeEvent } from './event-sentences.ts';
 
 /** The most events that the timeline keeps. Beyond the limit, the oldest is dropped. */
 const eventsMax = 1000;

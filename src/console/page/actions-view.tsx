@@ -4,19 +4,19 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { sizeText } from '../../base/text/units.js';
+import { sizeText } from '../../base/text/units.ts';
 import {
   type ClusterStatus,
   healthOf,
   isWorking,
   type MemberStatus,
   roleOf,
-} from './cluster-picture.js';
-import { Confirm, type Run } from './confirm.js';
-import { Answer, Badge, Card, download, Headline, Opens, ReadOnlyNote, Table } from './parts.js';
-import { PolicyForm } from './policy-form.js';
-import { call, type Failure, type ResponseOf, useLive } from './server.js';
-import { counted, sentence } from './text.js';
+} from './cluster-picture.tsx';
+import { Confirm, type Run } from './confirm.tsx';
+import { Answer, Badge, Card, download, Headline, Opens, ReadOnlyNote, Table } from './parts.tsx';
+import { PolicyForm } from './policy-form.tsx';
+import { call, type Failure, type ResponseOf, useLive } from './server.ts';
+import { counted, sentence } from './text.ts';
 
 /** The console's view with the operator's actions: on members, on the policy, and for a backup. */
 export function ActionsView(): VNode {

@@ -8,18 +8,18 @@
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { leaseIdOf64 } from '../../base/lease-id.js';
-import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
-import { sizeText } from '../../base/text/units.js';
-import { batchesOf } from '../../proto/client/key-batches.js';
-import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
-import { type Base64, formatKeyLine } from '../../proto/client/key-lines.js';
-import { Confirm, type Run } from './confirm.js';
-import type { Selection } from './key-tree.js';
-import { Answer, Button, dialog, download, Field, useMayWrite } from './parts.js';
-import type { Failure, Live } from './server.js';
-import { type Pair, readAll, type Space, search, write, writeNew } from './stored.js';
-import { counted, nounOf, number, shown, textOf } from './text.js';
+import { leaseIdOf64 } from '../../base/lease-id.ts';
+import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
+import { sizeText } from '../../base/text/units.ts';
+import { batchesOf } from '../../proto/client/key-batches.ts';
+import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.ts';
+import { type Base64, formatKeyLine } from '../../proto/client/key-lines.ts';
+import { Confirm, type Run } from './confirm.tsx';
+import type { Selection } from './key-tree.tsx';
+import { Answer, Button, dialog, download, Field, useMayWrite } from './parts.tsx';
+import type { Failure, Live } from './server.ts';
+import { type Pair, readAll, type Space, search, write, writeNew } from './stored.ts';
+import { counted, nounOf, number, shown, textOf } from './text.ts';
 
 /** The most keys that one bulk action loads, as `bytesMax` is the most bytes: what a browser can
  * hold without trouble. */

@@ -4,8 +4,8 @@
  */
 
 import type { VNode } from 'preact';
-import type { Tone } from './parts.js';
-import type { Overview } from './server.js';
+import type { Tone } from './parts.tsx';
+import type { Overview } from './server.ts';
 
 /** The status of the cluster. */
 export type ClusterStatus = Overview['status'];

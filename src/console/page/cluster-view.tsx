@@ -3,10 +3,10 @@
  */
 
 import type { VNode } from 'preact';
-import { sizeText } from '../../base/text/units.js';
-import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
-import { tagsText } from '../../proto/client/tags.js';
-import { toleranceText } from '../../proto/client/tolerance-text.js';
+import { sizeText } from '../../base/text/units.ts';
+import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.ts';
+import { tagsText } from '../../proto/client/tags.ts';
+import { toleranceText } from '../../proto/client/tolerance-text.ts';
 import {
   ClusterPicture,
   type ClusterStatus,
@@ -14,12 +14,12 @@ import {
   isWorking,
   type MemberStatus,
   roleOf,
-} from './cluster-picture.js';
-import { Answer, Badge, Card, Facts, Table, type Tone } from './parts.js';
-import { href } from './route.js';
-import { type Overview, type ResponseOf, useLive } from './server.js';
-import { duration, number, sentence } from './text.js';
-import { Events } from './timeline-view.js';
+} from './cluster-picture.tsx';
+import { Answer, Badge, Card, Facts, Table, type Tone } from './parts.tsx';
+import { href } from './route.ts';
+import { type Overview, type ResponseOf, useLive } from './server.ts';
+import { duration, number, sentence } from './text.ts';
+import { Events } from './timeline-view.tsx';
 
 /** The leader's plan for the membership; undefined: there is no leader, or it has not answered
  * yet. */

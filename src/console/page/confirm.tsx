@@ -7,10 +7,10 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { mayDiscard, useLeaveWarning } from './drafts.js';
-import { Button, dialog, Problem } from './parts.js';
-import { type Failure, Shown, useShown } from './server.js';
-import { sentence } from './text.js';
+import { mayDiscard, useLeaveWarning } from './drafts.tsx';
+import { Button, dialog, Problem } from './parts.tsx';
+import { type Failure, Shown, useShown } from './server.ts';
+import { sentence } from './text.ts';
 
 /** Runs an action. Resolves with a line about the result, or rejects with a `Failure`.
  * @param progressed takes a line about how far the action is */

@@ -7,7 +7,7 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import { Shown, useShown } from './server.js';
+import { Shown, useShown } from './server.ts';
 
 interface Draft {
   /** What is being edited, such as the name of a key. */

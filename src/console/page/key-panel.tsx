@@ -4,11 +4,11 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { formatLeaseId } from '../../base/lease-id.js';
-import { textBytes } from '../../base/text/byte-text.js';
-import { sizeText } from '../../base/text/units.js';
-import { Confirm, type Run } from './confirm.js';
-import { useDraft } from './drafts.js';
+import { formatLeaseId } from '../../base/lease-id.ts';
+import { textBytes } from '../../base/text/byte-text.ts';
+import { sizeText } from '../../base/text/units.ts';
+import { Confirm, type Run } from './confirm.tsx';
+import { useDraft } from './drafts.tsx';
 import {
   Accordion,
   Answer,
@@ -19,13 +19,13 @@ import {
   Opens,
   Problem,
   useMayWrite,
-} from './parts.js';
-import { href } from './route.js';
-import { call, type Live, type ResponseOf, useLive } from './server.js';
-import { type Pair, type Space, write } from './stored.js';
-import { duration, nounOf, roughly, shownName } from './text.js';
-import { type Edit, editOf, isChanged, ValueEditor } from './value-editor.js';
-import { Difference, Value } from './value-view.js';
+} from './parts.tsx';
+import { href } from './route.ts';
+import { call, type Live, type ResponseOf, useLive } from './server.ts';
+import { type Pair, type Space, write } from './stored.ts';
+import { duration, nounOf, roughly, shownName } from './text.ts';
+import { type Edit, editOf, isChanged, ValueEditor } from './value-editor.tsx';
+import { Difference, Value } from './value-view.tsx';
 
 /** The history of a key: its name, and its versions, the newest first. */
 type Past = ResponseOf<'getVersions'> & { readonly name: string };

@@ -6,14 +6,14 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { textBytes } from '../../base/text/byte-text.js';
-import { finderOf } from '../../base/text/excerpts.js';
-import { sizeText } from '../../base/text/units.js';
-import { Answer, Button, Empty, Problem } from './parts.js';
-import { hrefWith } from './route.js';
-import { type Failure, type ResponseOf, useLive } from './server.js';
-import { type Space, search } from './stored.js';
-import { counted, nounOf, number, shown, shownName } from './text.js';
+import { textBytes } from '../../base/text/byte-text.ts';
+import { finderOf } from '../../base/text/excerpts.ts';
+import { sizeText } from '../../base/text/units.ts';
+import { Answer, Button, Empty, Problem } from './parts.tsx';
+import { hrefWith } from './route.ts';
+import { type Failure, type ResponseOf, useLive } from './server.ts';
+import { type Space, search } from './stored.ts';
+import { counted, nounOf, number, shown, shownName } from './text.ts';
 
 type Entry = ResponseOf<'listDirectory'>['entries'][number];
 type Hit = ResponseOf<'search'>['hits'][number];

@@ -4,15 +4,15 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { BulkActions } from './bulk-actions.js';
-import { KeyPanel, ZnodePanel } from './key-panel.js';
-import { KeyList, type Selection } from './key-tree.js';
-import { Choice, Headline, Opens, SearchField, Split } from './parts.js';
-import { go, useRoute } from './route.js';
-import { useLive } from './server.js';
-import type { Space } from './stored.js';
-import { counted, nounOf } from './text.js';
-import { NewKey } from './value-editor.js';
+import { BulkActions } from './bulk-actions.tsx';
+import { KeyPanel, ZnodePanel } from './key-panel.tsx';
+import { KeyList, type Selection } from './key-tree.tsx';
+import { Choice, Headline, Opens, SearchField, Split } from './parts.tsx';
+import { go, useRoute } from './route.ts';
+import { useLive } from './server.ts';
+import type { Space } from './stored.ts';
+import { counted, nounOf } from './text.ts';
+import { NewKey } from './value-editor.tsx';
 
 const titles = { keys: 'Keys', znodes: 'Znodes' };
 

@@ -5,13 +5,13 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
-import { sizeText } from '../../base/text/units.js';
-import type { LoadSample } from '../../proto/generated/json/quorate/console/v1/console.js';
-import { Answer, Card, Choice, Empty, Headline, MissingServers } from './parts.js';
-import { go, useRoute } from './route.js';
-import { useLive, useShown } from './server.js';
-import { duration, moment, number } from './text.js';
-import { isDark } from './theme.js';
+import { sizeText } from '../../base/text/units.ts';
+import type { LoadSample } from '../../proto/generated/json/quorate/console/v1/console.ts';
+import { Answer, Card, Choice, Empty, Headline, MissingServers } from './parts.tsx';
+import { go, useRoute } from './route.ts';
+import { useLive, useShown } from './server.ts';
+import { duration, moment, number } from './text.ts';
+import { isDark } from './theme.tsx';
 
 type Measure = Exclude<keyof LoadSample, 'isPartial'>;
 

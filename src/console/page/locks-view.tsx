@@ -3,13 +3,13 @@
  */
 
 import type { VNode } from 'preact';
-import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
-import { textBytes } from '../../base/text/byte-text.js';
-import { Confirm, type Run } from './confirm.js';
-import { Answer, Badge, Card, Headline, Opens, SearchField, Table, useMayWrite } from './parts.js';
-import { href, hrefWith, useRoute } from './route.js';
-import { call, type ResponseOf, useLive } from './server.js';
-import { counted, duration, number, roughly, runs, shown } from './text.js';
+import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.ts';
+import { textBytes } from '../../base/text/byte-text.ts';
+import { Confirm, type Run } from './confirm.tsx';
+import { Answer, Badge, Card, Headline, Opens, SearchField, Table, useMayWrite } from './parts.tsx';
+import { href, hrefWith, useRoute } from './route.ts';
+import { call, type ResponseOf, useLive } from './server.ts';
+import { counted, duration, number, roughly, runs, shown } from './text.ts';
 
 type Locks = ResponseOf<'getLocks'>;
 type Waiter = Locks['queues'][number]['waiters'][number];

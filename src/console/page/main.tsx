@@ -7,15 +7,15 @@
 
 import { render, type VNode } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect } from 'preact/hooks';
-import { ActionsView } from './actions-view.js';
-import { ClusterPage, verdictOf } from './cluster-view.js';
-import { dropNotices, Notices, notify } from './confirm.js';
-import { dropDrafts, hasDrafts, mayDiscard, OtherDrafts } from './drafts.js';
-import { KeysView } from './keys-view.js';
-import { LoadView } from './load-view.js';
-import { LocksView } from './locks-view.js';
-import { Badge, Button, dialog, Problem } from './parts.js';
-import { href, useRoute } from './route.js';
+import { ActionsView } from './actions-view.tsx';
+import { ClusterPage, verdictOf } from './cluster-view.tsx';
+import { dropNotices, Notices, notify } from './confirm.tsx';
+import { dropDrafts, hasDrafts, mayDiscard, OtherDrafts } from './drafts.tsx';
+import { KeysView } from './keys-view.tsx';
+import { LoadView } from './load-view.tsx';
+import { LocksView } from './locks-view.tsx';
+import { Badge, Button, dialog, Problem } from './parts.tsx';
+import { href, useRoute } from './route.ts';
 import {
   type Failure,
   follow,
@@ -29,14 +29,14 @@ import {
   signOut,
   useLive,
   useShown,
-} from './server.js';
+} from './server.ts';
 
-import { StreamsView } from './streams-view.js';
-import { sentence } from './text.js';
-import { ThemeButton } from './theme.js';
-import { TimelineView } from './timeline-view.js';
-import { TopView } from './top-view.js';
-import { UsersView } from './users-view.js';
+import { StreamsView } from './streams-view.tsx';
+import { sentence } from './text.ts';
+import { ThemeButton } from './theme.tsx';
+import { TimelineView } from './timeline-view.tsx';
+import { TopView } from './top-view.tsx';
+import { UsersView } from './users-view.tsx';
 
 /** The console's views. Each has its title, which in lower case is also its address, its component,
  * and the SVG path of its icon. */

@@ -4,11 +4,11 @@
 
 import type { ComponentChildren, ComponentProps, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { utf8Text } from '../../base/text/byte-text.js';
-import type { MissingServer } from '../../proto/generated/json/quorate/v1/quorate.js';
-import { go, hrefWith, type Params, useRoute } from './route.js';
-import { type Failure, type Live, Shown, useLive } from './server.js';
-import { sentence, textOf } from './text.js';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import type { MissingServer } from '../../proto/generated/json/quorate/v1/quorate.ts';
+import { go, hrefWith, type Params, useRoute } from './route.ts';
+import { type Failure, type Live, Shown, useLive } from './server.ts';
+import { sentence, textOf } from './text.ts';
 
 /** The meaning that the colour of a badge or a dot conveys. */
 export type Tone = 'good' | 'warn' | 'bad' | 'plain' | 'accent';

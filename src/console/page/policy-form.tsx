@@ -6,11 +6,11 @@
  */
 
 import type { VNode } from 'preact';
-import { Confirm, type Run } from './confirm.js';
-import { useDraft } from './drafts.js';
-import { Answer, Button, Opens, useMayWrite } from './parts.js';
-import { href } from './route.js';
-import { call, useLive } from './server.js';
+import { Confirm, type Run } from './confirm.tsx';
+import { useDraft } from './drafts.tsx';
+import { Answer, Button, Opens, useMayWrite } from './parts.tsx';
+import { href } from './route.ts';
+import { call, useLive } from './server.ts';
 
 /** What each setting of the membership policy means, by its name. Source:
  * docs/guides/operating.md. */

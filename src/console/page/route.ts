@@ -3,7 +3,7 @@
  * are strings with one character per byte, because a key need not be text.
  */
 
-import { Shown, useShown } from './server.js';
+import { Shown, useShown } from './server.ts';
 
 /** A view and its parameters. */
 export interface Route {

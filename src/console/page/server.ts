@@ -7,14 +7,14 @@
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
-import { byteText } from '../../base/text/byte-text.js';
+import { byteText } from '../../base/text/byte-text.ts';
 import {
   ConsoleDefinition,
   type Query,
   Update,
-} from '../../proto/generated/json/quorate/console/v1/console.js';
-import { QuorateDefinition } from '../../proto/generated/json/quorate/v1/quorate.js';
-import type { Writable } from '../../proto/protobuf.js';
+} from '../../proto/generated/json/quorate/console/v1/console.ts';
+import { QuorateDefinition } from '../../proto/generated/json/quorate/v1/quorate.ts';
+import type { Writable } from '../../proto/protobuf.ts';
 
 const methods = { ...QuorateDefinition.methods, ...ConsoleDefinition.methods };
 

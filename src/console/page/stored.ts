@@ -5,9 +5,9 @@
  * takes a key's lease away.
  */
 
-import { textBytes } from '../../base/text/byte-text.js';
-import { toHex } from '../../base/text/hex.js';
-import { call, type Failure, type RequestOf } from './server.js';
+import { textBytes } from '../../base/text/byte-text.ts';
+import { toHex } from '../../base/text/hex.ts';
+import { call, type Failure, type RequestOf } from './server.ts';
 
 /** The two namespaces of a cluster: the key-value store, and ZooKeeper's znodes. */
 export type Space = 'keys' | 'znodes';

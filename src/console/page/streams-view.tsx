@@ -3,10 +3,10 @@
  */
 
 import type { VNode } from 'preact';
-import { utf8Text } from '../../base/text/byte-text.js';
-import { excerpt } from '../../base/text/excerpts.js';
-import { sizeText } from '../../base/text/units.js';
-import { Confirm, type Run } from './confirm.js';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import { excerpt } from '../../base/text/excerpts.ts';
+import { sizeText } from '../../base/text/units.ts';
+import { Confirm, type Run } from './confirm.tsx';
 import {
   Accordion,
   Answer,
@@ -19,11 +19,11 @@ import {
   Split,
   Table,
   useMayWrite,
-} from './parts.js';
-import { go, href, hrefWith, useRoute, wholeOf } from './route.js';
-import { call, type ResponseOf, useLive } from './server.js';
-import { counted, moment, number, shown, textOf } from './text.js';
-import { Value } from './value-view.js';
+} from './parts.tsx';
+import { go, href, hrefWith, useRoute, wholeOf } from './route.ts';
+import { call, type ResponseOf, useLive } from './server.ts';
+import { counted, moment, number, shown, textOf } from './text.ts';
+import { Value } from './value-view.tsx';
 
 /** The size of one page: how many streams are listed, and how many records and bytes are read. */
 const pageStreams = 100;

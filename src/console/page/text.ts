@@ -2,10 +2,10 @@
  * Turns bytes, numbers and times into text for people. Bytes are strings with one character each.
  */
 
-import { textBytes } from '../../base/text/byte-text.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { RevisionTime } from '../../proto/generated/json/quorate/console/v1/console.js';
-import type { Space } from './stored.js';
+import { textBytes } from '../../base/text/byte-text.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { RevisionTime } from '../../proto/generated/json/quorate/console/v1/console.ts';
+import type { Space } from './stored.ts';
 
 /** Decodes a string with one character per byte as UTF-8; null: the bytes are not valid UTF-8. */
 export function textOf(bytes: string): string | null {

@@ -3,8 +3,8 @@
  */
 
 import type { VNode } from 'preact';
-import { Button } from './parts.js';
-import { Shown, useShown } from './server.js';
+import { Button } from './parts.tsx';
+import { Shown, useShown } from './server.ts';
 
 const system = matchMedia('(prefers-color-scheme: dark)');
 

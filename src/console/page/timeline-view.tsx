@@ -3,10 +3,10 @@
  */
 
 import type { VNode } from 'preact';
-import { Answer, Badge, Choice, Empty, Headline, MissingServers, SearchField } from './parts.js';
-import { go, useRoute } from './route.js';
-import { type ResponseOf, useLive } from './server.js';
-import { moment, textOf } from './text.js';
+import { Answer, Badge, Choice, Empty, Headline, MissingServers, SearchField } from './parts.tsx';
+import { go, useRoute } from './route.ts';
+import { type ResponseOf, useLive } from './server.ts';
+import { moment, textOf } from './text.ts';
 
 type TimelineEvent = ResponseOf<'getTimeline'>['events'][number];
 type HistoryRow = ResponseOf<'history'>['rows'][number];

@@ -3,9 +3,9 @@
  */
 
 import type { VNode } from 'preact';
-import { excerpt } from '../../base/text/excerpts.js';
-import { sizeText } from '../../base/text/units.js';
-import { Confirm, type Run } from './confirm.js';
+import { excerpt } from '../../base/text/excerpts.ts';
+import { sizeText } from '../../base/text/units.ts';
+import { Confirm, type Run } from './confirm.tsx';
 import {
   Answer,
   Button,
@@ -17,10 +17,10 @@ import {
   ReadOnlyNote,
   Table,
   useMayWrite,
-} from './parts.js';
-import { go, useRoute } from './route.js';
-import { call, type ResponseOf, useLive } from './server.js';
-import { counted, duration, number, shown } from './text.js';
+} from './parts.tsx';
+import { go, useRoute } from './route.ts';
+import { call, type ResponseOf, useLive } from './server.ts';
+import { counted, duration, number, shown } from './text.ts';
 
 type Top = ResponseOf<'top'>;
 type Client = Top['clients'][number];

@@ -4,19 +4,19 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
-import { toHex } from '../../base/text/hex.js';
+import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
+import { toHex } from '../../base/text/hex.ts';
 import {
   type Names,
   namesOfRange,
   permissionKinds,
   rangeOfNames,
   validateNames,
-} from '../../state/commands/permission-names.js';
-import { Confirm, type Run } from './confirm.js';
-import { Answer, Card, Choice, Empty, Field, Headline, Opens, ReadOnlyNote } from './parts.js';
-import { call, type RequestOf, type ResponseOf, useLive } from './server.js';
-import { counted, shown, shownName } from './text.js';
+} from '../../state/commands/permission-names.ts';
+import { Confirm, type Run } from './confirm.tsx';
+import { Answer, Card, Choice, Empty, Field, Headline, Opens, ReadOnlyNote } from './parts.tsx';
+import { call, type RequestOf, type ResponseOf, useLive } from './server.ts';
+import { counted, shown, shownName } from './text.ts';
 
 type Users = ResponseOf<'getUsers'>;
 type User = Users['users'][number];

@@ -6,14 +6,14 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { utf8Text } from '../../base/text/byte-text.js';
-import { Confirm, type Run } from './confirm.js';
-import { mayDiscard } from './drafts.js';
-import { Button, Choice, Field, Opens, Problem } from './parts.js';
-import { go } from './route.js';
-import { type Pair, type Space, write } from './stored.js';
-import { hexOf, isPlainText, nounOf, shown, textOf } from './text.js';
-import { Difference, Value } from './value-view.js';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import { Confirm, type Run } from './confirm.tsx';
+import { mayDiscard } from './drafts.tsx';
+import { Button, Choice, Field, Opens, Problem } from './parts.tsx';
+import { go } from './route.ts';
+import { type Pair, type Space, write } from './stored.ts';
+import { hexOf, isPlainText, nounOf, shown, textOf } from './text.ts';
+import { Difference, Value } from './value-view.tsx';
 
 const formats = { text: 'Text', hex: 'Hex' };
 

@@ -5,9 +5,9 @@
 import { diffLines } from 'diff';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { sizeText } from '../../base/text/units.js';
-import { Choice } from './parts.js';
-import { hexOf, isPlainText, shown } from './text.js';
+import { sizeText } from '../../base/text/units.ts';
+import { Choice } from './parts.tsx';
+import { hexOf, isPlainText, shown } from './text.ts';
 
 /** Longer values are shown without syntax colours, and hex dumps are cut off at `hexBytesMax`,
  * because the page would freeze. */

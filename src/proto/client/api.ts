@@ -3,8 +3,8 @@
  * conversion of messages that differ from our own types.
  */
 
-import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import * as v1 from '../generated/quorate/v1/quorate.js';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import * as v1 from '../generated/quorate/v1/quorate.ts';
 import {
   type Decoded,
   decode,
@@ -13,8 +13,8 @@ import {
   type MessageType,
   ProtobufError,
   type Writable,
-} from '../protobuf.js';
-import type { ClusterStatus } from './client-messages.js';
+} from '../protobuf.ts';
+import type { ClusterStatus } from './client-messages.ts';
 
 /** The generated definitions of the methods of `quorate.v1`, by method name. */
 export const methods = v1.QuorateDefinition.methods;

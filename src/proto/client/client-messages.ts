@@ -4,15 +4,15 @@
  * describes their fields. They add what a schema cannot say, such as the values of a string.
  */
 
-import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.js';
-import type { Decoded } from '../../base/decoded.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { ReplacedCluster } from '../../raft/types.js';
-import type * as v1 from '../generated/types/quorate/v1/quorate.js';
-import type { CertificateExpiry } from './certificate-expiry.js';
-import type { DiskFitness, Problem } from './problems.js';
+import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.ts';
+import type { Decoded } from '../../base/decoded.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { ReplacedCluster } from '../../raft/types.ts';
+import type * as v1 from '../generated/types/quorate/v1/quorate.ts';
+import type { CertificateExpiry } from './certificate-expiry.ts';
+import type { DiskFitness, Problem } from './problems.ts';
 
-export type { ReplacedCluster } from '../../raft/types.js';
+export type { ReplacedCluster } from '../../raft/types.ts';
 
 /** What a client must know about a server before it sends a request. */
 export interface ServerHello {

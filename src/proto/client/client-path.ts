@@ -2,7 +2,7 @@
  * What a server's port finds out about a client, for the front ends of all protocols.
  */
 
-import type { ClientMeter } from '../../base/metrics/activity.js';
+import type { ClientMeter } from '../../base/metrics/activity.ts';
 
 /** How a client is connected, and what its connection proves about it. */
 export interface ClientPath {

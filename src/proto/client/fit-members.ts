@@ -3,7 +3,7 @@
  * that a client does not choose a server that would send it away.
  */
 
-import type { ClusterStatus, MemberStatus } from './client-messages.js';
+import type { ClusterStatus, MemberStatus } from './client-messages.ts';
 
 /** Whether clients may be sent to this member. */
 export function isFit({ health, role, disk, drained, problem }: MemberStatus): boolean {

@@ -5,8 +5,8 @@
  * not write.
  */
 
-import { byteText } from '../../base/text/byte-text.js';
-import { mebibyte } from '../../base/text/units.js';
+import { byteText } from '../../base/text/byte-text.ts';
+import { mebibyte } from '../../base/text/units.ts';
 
 /** Limits of a transaction, so that other clients wait only for milliseconds. A larger key is
  * written alone. */

@@ -7,13 +7,13 @@
  * No key of an object is given out unless all its keys are valid.
  */
 
-import { hasMoreItems, jsonValues } from '../../base/encoding/json-text.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { commandBytesMax } from '../../base/limits.js';
-import { splitLines } from '../../base/text/lines.js';
-import { formatSize } from '../../base/text/units.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import { type Base64, bytesOfBase64, type KeyLine, parseKeyLine } from './key-lines.js';
+import { hasMoreItems, jsonValues } from '../../base/encoding/json-text.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { splitLines } from '../../base/text/lines.ts';
+import { formatSize } from '../../base/text/units.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import { type Base64, bytesOfBase64, type KeyLine, parseKeyLine } from './key-lines.ts';
 
 /** The largest object. JSON may write one byte as six, and a line also has field names. */
 const objectBytesMax = 7 * commandBytesMax;

@@ -5,10 +5,10 @@
  * Invariant: a line means exactly one key and one value, or it is rejected. Nothing is repaired.
  */
 
-import { unlessThrown } from '../../base/errors.js';
-import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
-import { printable } from '../../base/text/one-line.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
+import { unlessThrown } from '../../base/errors.ts';
+import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.ts';
+import { printable } from '../../base/text/one-line.ts';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
 
 /** The contents of one line of an export of keys. */
 export interface KeyLine {

@@ -6,7 +6,7 @@
  * Invariant: once `next` returns null, the reader's events add up to the list.
  */
 
-import type { Tags } from './tags.js';
+import type { Tags } from './tags.ts';
 
 /** A member of the cluster, as gossip knows it. */
 export interface ClusterMember {

@@ -4,7 +4,7 @@
  * Invariant: a text that could mean two members finds neither (docs/adr/0034).
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
+import type { ErrorInfo } from '../../base/errors.ts';
 
 /** The text that means this member id, whatever the members are named. */
 export function memberReference(id: number): string {

@@ -3,12 +3,12 @@
  * their requests and responses. A server that is not the leader forwards the same messages.
  */
 
-import { nameBytesMax } from '../../base/encoding/text-limits.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { isOneLine } from '../../base/text/one-line.js';
-import { utf8Length } from '../../base/text/utf8.js';
-import type { QuorateDefinition } from '../generated/quorate/v1/quorate.js';
-import type { Decoded } from '../protobuf.js';
+import { nameBytesMax } from '../../base/encoding/text-limits.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { isOneLine } from '../../base/text/one-line.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
+import type { QuorateDefinition } from '../generated/quorate/v1/quorate.ts';
+import type { Decoded } from '../protobuf.ts';
 
 /** The methods that only the leader can execute. */
 export const leaderMethods = [

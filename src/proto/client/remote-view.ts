@@ -4,10 +4,10 @@
  * over connections within the machine.
  */
 
-import type { Addressed } from '../../base/encoding/address-list.js';
-import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { ClusterStatus } from './client-messages.js';
+import type { Addressed } from '../../base/encoding/address-list.ts';
+import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { ClusterStatus } from './client-messages.ts';
 
 /** The addresses without loopback addresses, which would mislead a reader on another machine. */
 export function addressesForRemote(addresses: readonly string[]): readonly string[] {

@@ -3,8 +3,8 @@
  * in its signed record, so they are small.
  */
 
-import { isOneLine, oneLine } from '../../base/text/one-line.js';
-import { utf8Length } from '../../base/text/utf8.js';
+import { isOneLine, oneLine } from '../../base/text/one-line.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
 
 /** The tags of a member: at most 32 names with their values, and 1024 bytes in all. */
 export type Tags = Readonly<Record<string, string>>;

@@ -4,10 +4,10 @@
  * Source: gRPC's PROTOCOL-WEB.md; docs/adr/0023.
  */
 
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
-import type { Headers } from './http2-stream.js';
-import { prefixBytes, prefixOf } from './message-splitter.js';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import type { Headers } from './http2-stream.ts';
+import { prefixBytes, prefixOf } from './message-splitter.ts';
 
 /** The HTTP/2 headers of a request for the method Batch. */
 export const batchHeaders: Headers = {

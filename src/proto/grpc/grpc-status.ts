@@ -2,9 +2,9 @@
  * Status codes and errors of gRPC calls. Source: grpc.io, "Status codes", and "gRPC over HTTP2".
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { oneLine } from '../../base/text/one-line.js';
-import { utf8Length } from '../../base/text/utf8.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
 
 /** The gRPC status codes that we use. */
 export const statusCode = {

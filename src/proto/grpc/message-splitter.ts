@@ -4,7 +4,7 @@
  * "gRPC over HTTP2".
  */
 
-import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
 
 /** Size of the compression flag and the length before each message, bytes. */
 export const prefixBytes = 5;

@@ -7,8 +7,8 @@
  */
 
 import * as v from 'valibot';
-import { counter, hex, list } from '../../base/encoding/schemas.js';
-import { hexId, name, peerId } from './rare-messages.js';
+import { counter, hex, list } from '../../base/encoding/schemas.ts';
+import { hexId, name, peerId } from './rare-messages.ts';
 
 /** The most servers in a bootstrap record. The setting EXPECT allows up to 99. */
 const bootstrapMembersMax = 128;

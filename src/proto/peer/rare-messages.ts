@@ -3,11 +3,11 @@
  * limits are checked by a schema, after each decoding.
  */
 
-import { addressBytesMax, addressesMax } from '../../base/encoding/address-list.js';
-import { hex, label, line, list, withinSize } from '../../base/encoding/schemas.js';
-import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../../base/encoding/text-limits.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { decode, encode, type MessageType, type Writable } from '../protobuf.js';
+import { addressBytesMax, addressesMax } from '../../base/encoding/address-list.ts';
+import { hex, label, line, list, withinSize } from '../../base/encoding/schemas.ts';
+import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../../base/encoding/text-limits.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { decode, encode, type MessageType, type Writable } from '../protobuf.ts';
 
 /** A message type of peer.proto, with its name for errors and its largest size. */
 export interface RareMessage<T> {

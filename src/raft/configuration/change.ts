@@ -6,15 +6,15 @@
  * an entry of the leader's own term is committed (the single-server bug of 2015, thesis 4.1).
  */
 
-import type { ErrorCode } from '../../base/errors.js';
-import { ownEntry } from '../election/roles.js';
-import type { Input } from '../inputs.js';
-import type { Leading } from '../replication/leading.js';
-import { appendAsLeader, broadcast } from '../replication/replication.js';
-import type { CoreState } from '../state.js';
-import type { MemberChange, MemberId } from '../types.js';
-import { planChange } from './conf-change.js';
-import { isJoint } from './quorum.js';
+import type { ErrorCode } from '../../base/errors.ts';
+import { ownEntry } from '../election/roles.ts';
+import type { Input } from '../inputs.ts';
+import type { Leading } from '../replication/leading.ts';
+import { appendAsLeader, broadcast } from '../replication/replication.ts';
+import type { CoreState } from '../state.ts';
+import type { MemberChange, MemberId } from '../types.ts';
+import { planChange } from './conf-change.ts';
+import { isJoint } from './quorum.ts';
 
 /** Handles a request to change the membership. */
 export function onChange(state: CoreState, request: Extract<Input, { type: 'change' }>): void {

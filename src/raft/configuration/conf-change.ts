@@ -6,9 +6,9 @@
  * Source: Raft thesis 4.3; etcd's tracker.Config for the four sets.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Configuration, MemberChange, MemberId, MemberInfo } from '../types.js';
-import { isVoter } from './quorum.js';
+import { assert } from '../../base/assert.ts';
+import type { Configuration, MemberChange, MemberId, MemberInfo } from '../types.ts';
+import { isVoter } from './quorum.ts';
 
 /** The result of checking a change: the configuration to append, or one line saying why not. */
 export type PlannedChange =

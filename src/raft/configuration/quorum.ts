@@ -6,7 +6,7 @@
  * Source: Raft thesis 4.3 (joint decisions need both majorities).
  */
 
-import type { Configuration, MemberId } from '../types.js';
+import type { Configuration, MemberId } from '../types.ts';
 
 /** Provides the number (an index, a round, a tick) that each member has reached. */
 export interface IndexSource {

@@ -8,12 +8,12 @@
  * Source: Raft thesis 3.4, 4.2.3, 9.6; rejections always carry the higher term.
  */
 
-import { voteResult } from '../configuration/quorum.js';
-import type { TimeoutNow, VoteReply, VoteRequest } from '../messages.js';
-import { rejectFollowerReads } from '../reads/reads.js';
-import type { CoreState } from '../state.js';
-import { type MemberId, noMember } from '../types.js';
-import { becomeFollower, becomeLeader } from './roles.js';
+import { voteResult } from '../configuration/quorum.ts';
+import type { TimeoutNow, VoteReply, VoteRequest } from '../messages.ts';
+import { rejectFollowerReads } from '../reads/reads.ts';
+import type { CoreState } from '../state.ts';
+import { type MemberId, noMember } from '../types.ts';
+import { becomeFollower, becomeLeader } from './roles.ts';
 
 /** Handles a tick of a server that does not lead. The server campaigns when its election timer has
  * expired, or earlier at the tick that `takeTurn` has planned. */

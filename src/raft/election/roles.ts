@@ -5,13 +5,13 @@
  * request that depended on it is answered.
  */
 
-import { assert } from '../../base/assert.js';
-import { rejectFollowerReads, rejectLeaderReads } from '../reads/reads.js';
-import { Leading } from '../replication/leading.js';
-import { timeBehind } from '../replication/log.js';
-import { appendAsLeader, broadcast } from '../replication/replication.js';
-import type { CoreState } from '../state.js';
-import { type Entry, type MemberId, noMember, type Term } from '../types.js';
+import { assert } from '../../base/assert.ts';
+import { rejectFollowerReads, rejectLeaderReads } from '../reads/reads.ts';
+import { Leading } from '../replication/leading.ts';
+import { timeBehind } from '../replication/log.ts';
+import { appendAsLeader, broadcast } from '../replication/replication.ts';
+import type { CoreState } from '../state.ts';
+import { type Entry, type MemberId, noMember, type Term } from '../types.ts';
 
 const noData = new Uint8Array(0);
 

@@ -6,12 +6,12 @@
  * Source: Raft thesis 3.10.
  */
 
-import { sendTimeoutNow } from '../replication/commit.js';
-import type { Leading } from '../replication/leading.js';
-import type { Progress } from '../replication/progress.js';
-import { replicateNow } from '../replication/replication.js';
-import type { CoreState } from '../state.js';
-import { type MemberId, noMember } from '../types.js';
+import { sendTimeoutNow } from '../replication/commit.ts';
+import type { Leading } from '../replication/leading.ts';
+import type { Progress } from '../replication/progress.ts';
+import { replicateNow } from '../replication/replication.ts';
+import type { CoreState } from '../state.ts';
+import { type MemberId, noMember } from '../types.ts';
 
 /** Transfers leadership to `to`; `noMember`: to the best active voter. */
 export function onTransfer(state: CoreState, ref: number, to: MemberId): void {

@@ -5,7 +5,7 @@
  * Source: Raft thesis 6.4; etcd-io/raft's read-only queue, whose contexts could be used twice.
  */
 
-import type { Index, MemberId } from '../types.js';
+import type { Index, MemberId } from '../types.ts';
 
 /** A read that a leader must confirm: its own (`from` is itself) or a follower's. */
 export interface LeaderRead {

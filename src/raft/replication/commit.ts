@@ -6,16 +6,16 @@
  * it.
  */
 
-import { assert } from '../../base/assert.js';
-import { leaveJoint } from '../configuration/conf-change.js';
-import { isJoint, quorumIndex } from '../configuration/quorum.js';
-import { becomeFollower, ownEntry } from '../election/roles.js';
-import { startRound } from '../reads/reads.js';
-import type { CoreState } from '../state.js';
-import { type MemberId, noMember } from '../types.js';
-import type { Leading } from './leading.js';
-import { appendAsLeader, broadcast, broadcastCommit, notifyListeners } from './replication.js';
-import { deferSpareFollowers } from './thrifty.js';
+import { assert } from '../../base/assert.ts';
+import { leaveJoint } from '../configuration/conf-change.ts';
+import { isJoint, quorumIndex } from '../configuration/quorum.ts';
+import { becomeFollower, ownEntry } from '../election/roles.ts';
+import { startRound } from '../reads/reads.ts';
+import type { CoreState } from '../state.ts';
+import { type MemberId, noMember } from '../types.ts';
+import type { Leading } from './leading.ts';
+import { appendAsLeader, broadcast, broadcastCommit, notifyListeners } from './replication.ts';
+import { deferSpareFollowers } from './thrifty.ts';
 
 /** Commits what a quorum has on disk. Called when a follower or the leader has persisted more. */
 export function advanceCommit(state: CoreState, leading: Leading): void {

@@ -7,11 +7,11 @@
  * Source: Raft thesis 3.5, 5.
  */
 
-import { assert } from '../../base/assert.js';
-import { becomeFollower } from '../election/roles.js';
-import type { Append, Heartbeat } from '../messages.js';
-import type { CoreState } from '../state.js';
-import { type Entry, type Index, type MemberId, noMember, type Term } from '../types.js';
+import { assert } from '../../base/assert.ts';
+import { becomeFollower } from '../election/roles.ts';
+import type { Append, Heartbeat } from '../messages.ts';
+import type { CoreState } from '../state.ts';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../types.ts';
 
 /**
  * Accepts `from` as the leader of this term and restarts the election timer. Returns false when the

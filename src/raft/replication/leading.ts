@@ -4,13 +4,13 @@
  * Invariant: `followers` are exactly the members of the active configuration, without this server.
  */
 
-import type { IndexSource } from '../configuration/quorum.js';
-import type { RaftOptions } from '../options.js';
-import { LeaderReads } from '../reads/read-queue.js';
-import type { Timeouts } from '../timeouts.js';
-import type { Index, MemberId } from '../types.js';
-import type { RaftLog } from './log.js';
-import { Progress } from './progress.js';
+import type { IndexSource } from '../configuration/quorum.ts';
+import type { RaftOptions } from '../options.ts';
+import { LeaderReads } from '../reads/read-queue.ts';
+import type { Timeouts } from '../timeouts.ts';
+import type { Index, MemberId } from '../types.ts';
+import type { RaftLog } from './log.ts';
+import { Progress } from './progress.ts';
 
 /** A leadership transfer in progress. */
 export interface Transfer {

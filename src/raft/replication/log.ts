@@ -6,8 +6,8 @@
  * lastIndex; a completed write counts only as far as no later write truncates it.
  */
 
-import { assert } from '../../base/assert.js';
-import { firstIndex } from '../../base/collections/search.js';
+import { assert } from '../../base/assert.ts';
+import { firstIndex } from '../../base/collections/search.ts';
 import type {
   Configuration,
   ConfigurationAt,
@@ -16,7 +16,7 @@ import type {
   LogBase,
   Term,
   TermRun,
-} from '../types.js';
+} from '../types.ts';
 
 /** What a log on disk contained when it was opened. */
 export interface LogInit {

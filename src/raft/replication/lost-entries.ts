@@ -7,8 +7,8 @@
  * Invariant: a cluster in which no disk was set back never gets the answer `true`.
  */
 
-import type { Append } from '../messages.js';
-import type { Index, Term } from '../types.js';
+import type { Append } from '../messages.ts';
+import type { Index, Term } from '../types.ts';
 
 /** The first entry of a term, in the committed log. */
 export interface TermStart {

@@ -7,16 +7,16 @@
  * Source: Raft thesis 10.2.1 and 10.2.2; etcd-io/raft's tracker.
  */
 
-import { assert } from '../../base/assert.js';
-import { isVoter } from '../configuration/quorum.js';
-import { mayPause } from '../idle.js';
-import { assertSafeChange } from '../invariants.js';
-import type { AppendReply } from '../messages.js';
-import type { CoreState } from '../state.js';
-import type { Entry, Index, MemberId } from '../types.js';
-import type { Leading } from './leading.js';
-import { entryBytes } from './log.js';
-import type { Progress } from './progress.js';
+import { assert } from '../../base/assert.ts';
+import { isVoter } from '../configuration/quorum.ts';
+import { mayPause } from '../idle.ts';
+import { assertSafeChange } from '../invariants.ts';
+import type { AppendReply } from '../messages.ts';
+import type { CoreState } from '../state.ts';
+import type { Entry, Index, MemberId } from '../types.ts';
+import type { Leading } from './leading.ts';
+import { entryBytes } from './log.ts';
+import type { Progress } from './progress.ts';
 
 const none: readonly Entry[] = [];
 

@@ -8,9 +8,9 @@
  * 2013, section 6.2; docs/adr/0006.
  */
 
-import type { CoreState } from '../state.js';
-import type { Leading } from './leading.js';
-import { replicateNow } from './replication.js';
+import type { CoreState } from '../state.ts';
+import type { Leading } from './leading.ts';
+import { replicateNow } from './replication.ts';
 
 /** Chooses the followers whose new entries wait for the next tick: those that the last commit did
  * not need. Call it when the commit index has advanced. */

@@ -9,21 +9,21 @@
  * Invariant: a store with a header holds exactly the state at that entry.
  */
 
-import type { ReadableStore } from '../../base/store.js';
-import { type RowChanges, type RowReader, StoreDamageError } from '../../base/store.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
-import { compareBytes } from '../../state/commands/byte-order.js';
-import type { Machine } from '../../state/machine.js';
-import { MachineRestoring } from '../../state/restoring.js';
-import { type RowBatch, Rows, rowsIn } from '../../state/rows/rows.js';
-import { numberKey, withPrefix } from '../../state/rows/tables.js';
-import { decodeRows, StateChunks } from '../../state/snapshots/state-codec.js';
-import { StateDigest } from '../../state/snapshots/state-digest.js';
+import type { ReadableStore } from '../../base/store.ts';
+import { type RowChanges, type RowReader, StoreDamageError } from '../../base/store.ts';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { compareBytes } from '../../state/commands/byte-order.ts';
+import type { Machine } from '../../state/machine.ts';
+import { MachineRestoring } from '../../state/restoring.ts';
+import { type RowBatch, Rows, rowsIn } from '../../state/rows/rows.ts';
+import { numberKey, withPrefix } from '../../state/rows/tables.ts';
+import { decodeRows, StateChunks } from '../../state/snapshots/state-codec.ts';
+import { StateDigest } from '../../state/snapshots/state-digest.ts';
 import {
   decodeSnapshotHeader,
   encodeSnapshotHeader,
   type SnapshotHeader,
-} from '../../storage/codecs/snapshot-codec.js';
+} from '../../storage/codecs/snapshot-codec.ts';
 
 const chunkPrefix = 'C';
 const digestKey = 'D';

@@ -12,18 +12,18 @@
  * builds on it. Nothing is written after damage.
  */
 
-import { assert } from '../../base/assert.js';
-import { Lane } from '../../base/scheduler.js';
-import type { StoreError } from '../../base/store.js';
-import { mebibyte } from '../../base/text/units.js';
-import type { Entry, Index, LogBase } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import { isOutOfSpace } from '../../storage/disk/disk.js';
-import type { LogStore } from '../../storage/log/log-store.js';
-import type { PartDeps } from '../part-deps.js';
-import { freeBytesOf } from '../reads/read-holds.js';
-import { Checkpoint } from './checkpoint.js';
-import type { GuardedStore } from './guarded-store.js';
+import { assert } from '../../base/assert.ts';
+import { Lane } from '../../base/scheduler.ts';
+import type { StoreError } from '../../base/store.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import type { Entry, Index, LogBase } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import { isOutOfSpace } from '../../storage/disk/disk.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { freeBytesOf } from '../reads/read-holds.ts';
+import { Checkpoint } from './checkpoint.ts';
+import type { GuardedStore } from './guarded-store.ts';
 
 /** When checkpoints are due. */
 export interface CheckpointOptions {

@@ -6,8 +6,8 @@
  * Invariant: after damage, and after `close`, no row is read any more.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { type Log, silentLog } from '../../base/log.js';
+import type { Clock } from '../../base/clock.ts';
+import { type Log, silentLog } from '../../base/log.ts';
 import {
   type RowChanges,
   type Scan,
@@ -18,10 +18,10 @@ import {
   type StoreRoom,
   type StoreView,
   ViewEndedError,
-} from '../../base/store.js';
-import type { StoreImage, StoreInFile } from '../../base/store-image.js';
-import { type Disk, type DiskFile, isOutOfSpace } from '../../storage/disk/disk.js';
-import type { LogStore } from '../../storage/log/log-store.js';
+} from '../../base/store.ts';
+import type { StoreImage, StoreInFile } from '../../base/store-image.ts';
+import { type Disk, type DiskFile, isOutOfSpace } from '../../storage/disk/disk.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
 
 /** Makes room for a write that has found no space, and repeats the write in `store`. Passes
  * `failure` to `done` if it cannot. */

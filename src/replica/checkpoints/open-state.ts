@@ -8,21 +8,21 @@
  * so after a crash the next start begins again.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import { type Store, StoreDamageError } from '../../base/store.js';
-import { Machine, MachineParts } from '../../state/machine.js';
-import { Rows } from '../../state/rows/rows.js';
-import { StateRowError } from '../../state/snapshots/state-rows.js';
-import type { DiskError, Done } from '../../storage/disk/disk.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { type Store, StoreDamageError } from '../../base/store.ts';
+import { Machine, MachineParts } from '../../state/machine.ts';
+import { Rows } from '../../state/rows/rows.ts';
+import { StateRowError } from '../../state/snapshots/state-rows.ts';
+import type { DiskError, Done } from '../../storage/disk/disk.ts';
 import {
   misfit,
   type RestoreInput,
   restoreMachine,
   type SnapshotContext,
   storeDamage,
-} from '../consensus/restore.js';
-import { Checkpoint, checkpointHeader, restoreCheckpoint } from './checkpoint.js';
-import { GuardedStore, type Rewrite } from './guarded-store.js';
+} from '../consensus/restore.ts';
+import { Checkpoint, checkpointHeader, restoreCheckpoint } from './checkpoint.ts';
+import { GuardedStore, type Rewrite } from './guarded-store.ts';
 
 /** The directory of a server's store. */
 export interface StoreDirectory {

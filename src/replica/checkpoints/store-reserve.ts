@@ -8,13 +8,13 @@
  * were accepted in the last tick. Source: docs/adr/0016.
  */
 
-import type { StoreError, StoreRoom } from '../../base/store.js';
-import { mebibyte } from '../../base/text/units.js';
-import { isOutOfSpace } from '../../storage/disk/disk.js';
-import type { LogStore } from '../../storage/log/log-store.js';
-import type { PartDeps } from '../part-deps.js';
-import { freeBytesOf } from '../reads/read-holds.js';
-import type { Checkpointer } from './checkpointer.js';
+import type { StoreError, StoreRoom } from '../../base/store.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { isOutOfSpace } from '../../storage/disk/disk.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { freeBytesOf } from '../reads/read-holds.ts';
+import type { Checkpointer } from './checkpointer.ts';
 
 /** The reserve of an empty store, bytes: a checkpoint may then change 128 scattered rows. A log
  * with very short segments, as in the simulator, lowers this to a quarter of a segment. */

@@ -13,14 +13,14 @@
  * crash, the machine may have that old state again.
  */
 
-import { assert } from '../../base/assert.js';
-import { Lane } from '../../base/scheduler.js';
-import type { Index, LogBase } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import type { RetainedRanges } from '../../state/streams/retained-ranges.js';
-import type { LogStore } from '../../storage/log/log-store.js';
-import type { PartDeps } from '../part-deps.js';
-import { freeBytesOf, isDiskShort } from '../reads/read-holds.js';
+import { assert } from '../../base/assert.ts';
+import { Lane } from '../../base/scheduler.ts';
+import type { Index, LogBase } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { RetainedRanges } from '../../state/streams/retained-ranges.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { freeBytesOf, isDiskShort } from '../reads/read-holds.ts';
 
 /** Entries are kept for followers that were heard within this time, milliseconds. A host that
  * reboots is back by then. */

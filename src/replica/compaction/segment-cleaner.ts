@@ -10,27 +10,27 @@
  * be read is never replaced.
  */
 
-import type { Timer } from '../../base/clock.js';
-import { Lane } from '../../base/scheduler.js';
-import { ViewEndedError } from '../../base/store.js';
-import type { Index } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import type { RetainedRecords } from '../../state/streams/retained-records.js';
-import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
+import type { Timer } from '../../base/clock.ts';
+import { Lane } from '../../base/scheduler.ts';
+import { ViewEndedError } from '../../base/store.ts';
+import type { Index } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { RetainedRecords } from '../../state/streams/retained-records.ts';
+import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
 import type {
   ArchiveCopy,
   ArchiveFile,
   ArchiveSurvey,
   LogStore,
-} from '../../storage/log/log-store.js';
-import type { PartDeps } from '../part-deps.js';
-import { shortDisk } from '../reads/read-holds.js';
+} from '../../storage/log/log-store.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { shortDisk } from '../reads/read-holds.ts';
 import {
   type ReadFailure,
   type RetainedEntryDeps,
   RetainedEntryReader,
-} from '../snapshots/retained-entry-reader.js';
-import { type MeasuredFile, planCleaning } from './cleaning-plan.js';
+} from '../snapshots/retained-entry-reader.ts';
+import { type MeasuredFile, planCleaning } from './cleaning-plan.ts';
 
 /** Bytes that are read and written at a time. */
 const sliceBytes = 1024 * 1024;

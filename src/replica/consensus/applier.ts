@@ -8,18 +8,18 @@
  * state differ from the others'.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Meters } from '../../base/metrics/meters.js';
-import { Lane } from '../../base/scheduler.js';
-import { StoreDamageError } from '../../base/store.js';
-import type { RaftCore } from '../../raft/core.js';
-import type { Entry, Index } from '../../raft/types.js';
-import { decodeCommand } from '../../state/commands/command-codec.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { Machine } from '../../state/machine.js';
-import { StateRowError } from '../../state/snapshots/state-rows.js';
-import type { LogStore } from '../../storage/log/log-store.js';
-import type { PartDeps } from '../part-deps.js';
+import { assert } from '../../base/assert.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
+import { Lane } from '../../base/scheduler.ts';
+import { StoreDamageError } from '../../base/store.ts';
+import type { RaftCore } from '../../raft/core.ts';
+import type { Entry, Index } from '../../raft/types.ts';
+import { decodeCommand } from '../../state/commands/command-codec.ts';
+import type { Reply } from '../../state/commands/commands.ts';
+import type { Machine } from '../../state/machine.ts';
+import { StateRowError } from '../../state/snapshots/state-rows.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** The most entries that are taken from memory at once. */
 const entriesAtOnce = 128;

@@ -7,20 +7,20 @@
  * the outcome that it would get alone.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Timer } from '../../base/clock.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { ErrorCode } from '../../base/errors.js';
-import { tryDecodeCommand } from '../../state/commands/command-codec.js';
-import type { Reply } from '../../state/commands/commands.js';
+import { assert } from '../../base/assert.ts';
+import type { Timer } from '../../base/clock.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { ErrorCode } from '../../base/errors.ts';
+import { tryDecodeCommand } from '../../state/commands/command-codec.ts';
+import type { Reply } from '../../state/commands/commands.ts';
 import {
   encodeShared,
   mayShare,
   sharedWriteBytesMax,
   sharedWritesMax,
-} from '../../state/commands/shared-entry.js';
-import type { CommandOutcome } from '../api.js';
-import type { PartDeps } from '../part-deps.js';
+} from '../../state/commands/shared-entry.ts';
+import type { CommandOutcome } from '../api.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** The most bytes of writes in a shared entry. The reader of one record must read its whole
  * entry. */

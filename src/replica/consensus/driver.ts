@@ -7,25 +7,25 @@
  * are durable.
  */
 
-import { assert, unreachable } from '../../base/assert.js';
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { Tracer } from '../../base/metrics/tracer.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import type { Rng } from '../../base/rng.js';
-import type { RaftCore } from '../../raft/core.js';
-import type { Effect, Role } from '../../raft/effects.js';
-import type { Input, Proposal } from '../../raft/inputs.js';
-import type { Message } from '../../raft/messages.js';
+import { assert, unreachable } from '../../base/assert.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { Tracer } from '../../base/metrics/tracer.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import type { Rng } from '../../base/rng.ts';
+import type { RaftCore } from '../../raft/core.ts';
+import type { Effect, Role } from '../../raft/effects.ts';
+import type { Input, Proposal } from '../../raft/inputs.ts';
+import type { Message } from '../../raft/messages.ts';
 import {
   type Configuration,
   type Index,
   type MemberId,
   noMember,
   type Term,
-} from '../../raft/types.js';
-import type { LogStore } from '../../storage/log/log-store.js';
-import type { Peers } from '../links/peers.js';
+} from '../../raft/types.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
+import type { Peers } from '../links/peers.ts';
 
 /**
  * The most outgoing messages that wait for a disk write. A full disk can block writes for hours

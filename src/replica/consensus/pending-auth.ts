@@ -8,10 +8,10 @@
  * in the log at the start, and while that is not known yet.
  */
 
-import type { Entry, Index } from '../../raft/types.js';
-import { authChangeIn } from '../../state/commands/command-codec.js';
-import type { Machine } from '../../state/machine.js';
-import type { LogStore, RecoveredLog } from '../../storage/log/log-store.js';
+import type { Entry, Index } from '../../raft/types.ts';
+import { authChangeIn } from '../../state/commands/command-codec.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { LogStore, RecoveredLog } from '../../storage/log/log-store.ts';
 
 /** The most bytes per read of the log on disk. */
 const readBytesMax = 1024 * 1024;

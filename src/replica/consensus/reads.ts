@@ -7,13 +7,13 @@
  * requested. The numbers of these requests are never reused.
  */
 
-import { assert } from '../../base/assert.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { readMillisMax } from '../../base/limits.js';
-import type { Tracer } from '../../base/metrics/tracer.js';
-import type { Index } from '../../raft/types.js';
-import type { PartDeps } from '../part-deps.js';
-import type { RejectedRequest } from './driver.js';
+import { assert } from '../../base/assert.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { readMillisMax } from '../../base/limits.ts';
+import type { Tracer } from '../../base/metrics/tracer.ts';
+import type { Index } from '../../raft/types.ts';
+import type { PartDeps } from '../part-deps.ts';
+import type { RejectedRequest } from './driver.ts';
 
 /** How long a read waits for an entry whose effect its caller has seen on another server,
  * milliseconds. A follower in contact with its leader applies the entry much sooner. A follower

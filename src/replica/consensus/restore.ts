@@ -7,21 +7,21 @@
  * and the same configuration. It never ends after the log.
  */
 
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { PackedRows } from '../../base/encoding/packed-rows.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { Log } from '../../base/log.js';
-import type { Store } from '../../base/store.js';
-import type { Index, Term } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import { MachineRestoring } from '../../state/restoring.js';
-import { Rows } from '../../state/rows/rows.js';
-import { decodeRows } from '../../state/snapshots/state-codec.js';
-import { StateRowError } from '../../state/snapshots/state-rows.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
-import type { DiskError, Done } from '../../storage/disk/disk.js';
-import type { RecoveredLog } from '../../storage/log/log-store.js';
-import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import { PackedRows } from '../../base/encoding/packed-rows.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { Log } from '../../base/log.ts';
+import type { Store } from '../../base/store.ts';
+import type { Index, Term } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import { MachineRestoring } from '../../state/restoring.ts';
+import { Rows } from '../../state/rows/rows.ts';
+import { decodeRows } from '../../state/snapshots/state-codec.ts';
+import { StateRowError } from '../../state/snapshots/state-rows.ts';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
+import type { DiskError, Done } from '../../storage/disk/disk.ts';
+import type { RecoveredLog } from '../../storage/log/log-store.ts';
+import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.ts';
 
 /** Loaded rows are collected up to this size before they are written, bytes. The size is small
  * because a batch is in memory three times while it is written, the next batch grows meanwhile, and

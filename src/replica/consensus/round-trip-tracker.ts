@@ -4,11 +4,11 @@
  * server would commit as a leader, and decides whether its proposals wait for a commit.
  */
 
-import { majority } from '../../raft/configuration/quorum.js';
-import type { Configuration } from '../../raft/types.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { PartDeps } from '../part-deps.js';
-import type { Driver } from './driver.js';
+import { majority } from '../../raft/configuration/quorum.ts';
+import type { Configuration } from '../../raft/types.ts';
+import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { PartDeps } from '../part-deps.ts';
+import type { Driver } from './driver.ts';
 
 /** A majority of voters counts as near if the round trip to it was at most `nearMillisMax` at some
  * time within the last `nearMemoryMillis`. Other measurements may be longer, because they include

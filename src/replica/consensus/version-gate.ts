@@ -7,18 +7,18 @@
  * proposed only if every member of the configuration has reported that it supports the version.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { ErrorInfo } from '../../base/errors.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
 import {
   type VersionOutlook,
   versionOutlook,
   whyNotNewer,
-} from '../../state/cluster/version-outlook.js';
-import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.js';
-import type { Machine } from '../../state/machine.js';
-import type { MachineVersions } from '../../state/versions.js';
-import type { RecordSource } from '../../transport/messages/member-record.js';
-import type { PartDeps } from '../part-deps.js';
+} from '../../state/cluster/version-outlook.ts';
+import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { MachineVersions } from '../../state/versions.ts';
+import type { RecordSource } from '../../transport/messages/member-record.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** How often the leader checks whether all members support a newer version, milliseconds. */
 const checkMillis = 200;

@@ -15,20 +15,20 @@
  * terms, votes and a restart, which rewrites the last segment. Source: docs/adr/0016.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { DiskFitness } from '../../proto/client/problems.js';
-import { isVoter, quorumIndex } from '../../raft/configuration/quorum.js';
-import type { Message } from '../../raft/messages.js';
-import { entryBytes } from '../../raft/replication/log.js';
-import type { CoreStatus } from '../../raft/status.js';
-import type { Index, MemberId, MemberInfo } from '../../raft/types.js';
-import { tryDecodeCommand } from '../../state/commands/command-codec.js';
-import { weightOf } from '../../state/formats.js';
-import type { Machine } from '../../state/machine.js';
-import type { LogStore, Shortage } from '../../storage/log/log-store.js';
-import type { Requests } from '../consensus/requests.js';
-import type { PartDeps } from '../part-deps.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { DiskFitness } from '../../proto/client/problems.ts';
+import { isVoter, quorumIndex } from '../../raft/configuration/quorum.ts';
+import type { Message } from '../../raft/messages.ts';
+import { entryBytes } from '../../raft/replication/log.ts';
+import type { CoreStatus } from '../../raft/status.ts';
+import type { Index, MemberId, MemberInfo } from '../../raft/types.ts';
+import { tryDecodeCommand } from '../../state/commands/command-codec.ts';
+import { weightOf } from '../../state/formats.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { LogStore, Shortage } from '../../storage/log/log-store.ts';
+import type { Requests } from '../consensus/requests.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** How often the disks of all members are checked, milliseconds. */
 const checkMillis = 500;

@@ -9,15 +9,15 @@
  * Source: docs/adr/0016.
  */
 
-import type { StoreRoom } from '../../base/store.js';
-import type { RaftCore } from '../../raft/core.js';
-import type { Index, MemberId } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import type { LogStore } from '../../storage/log/log-store.js';
-import type { MemberRecord } from '../../transport/messages/member-record.js';
-import { deletionStepBytes } from '../checkpoints/store-reserve.js';
-import type { PartDeps } from '../part-deps.js';
-import type { DiskAlarm } from './disk-alarm.js';
+import type { StoreRoom } from '../../base/store.ts';
+import type { RaftCore } from '../../raft/core.ts';
+import type { Index, MemberId } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
+import type { MemberRecord } from '../../transport/messages/member-record.ts';
+import { deletionStepBytes } from '../checkpoints/store-reserve.ts';
+import type { PartDeps } from '../part-deps.ts';
+import type { DiskAlarm } from './disk-alarm.ts';
 
 /** A state counts as smaller below this share of another. Reported sizes are rounded by less. */
 const smallerShare = 63 / 64;

@@ -7,10 +7,10 @@
  * compacted.
  */
 
-import { mebibyte } from '../../base/text/units.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { Machine } from '../../state/machine.js';
-import type { PartDeps } from '../part-deps.js';
+import { mebibyte } from '../../base/text/units.ts';
+import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** Space counts as short when less is left than this share of the key history's size. So history
  * alone fills two thirds of the quota at most, which is below the warning and the alert. */

@@ -7,24 +7,24 @@
  * as long as the leader remembers the term after it.
  */
 
-import type { RaftCore } from '../../raft/core.js';
-import type { Message } from '../../raft/messages.js';
+import type { RaftCore } from '../../raft/core.ts';
+import type { Message } from '../../raft/messages.ts';
 import {
   type CommittedHistory,
   contradictsCommitted,
   hasForked,
   type TermStart,
-} from '../../raft/replication/lost-entries.js';
-import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
+} from '../../raft/replication/lost-entries.ts';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.ts';
 import {
   decodeHistory,
   encodeHistory,
   type NotesStore,
   noNotes,
   termStartsMax,
-} from '../../storage/codecs/notes-codec.js';
-import type { ReplicaApi } from '../api.js';
-import type { PartDeps } from '../part-deps.js';
+} from '../../storage/codecs/notes-codec.ts';
+import type { ReplicaApi } from '../api.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** The name of the request for a leader's committed terms (`ReplicaApi.askMember`). */
 export const termStartsRequest = 'termStarts';

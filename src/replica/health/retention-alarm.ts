@@ -5,9 +5,9 @@
  * Invariant: the alarm depends only on the applied state, so every server raises it.
  */
 
-import { heldBackAlarm } from '../../proto/client/cluster-advice.js';
-import type { Machine } from '../../state/machine.js';
-import type { PartDeps } from '../part-deps.js';
+import { heldBackAlarm } from '../../proto/client/cluster-advice.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** The most streams that the alarm names, so that it stays one line. */
 const namedMax = 3;

@@ -10,10 +10,10 @@
  * restart it would not continue from this log (docs/adr/0015).
  */
 
-import type { Index } from '../../raft/types.js';
-import { type DiskError, entriesText } from '../../storage/disk/disk.js';
-import type { Scrub, ScrubFinding, ScrubStatus } from '../../storage/log/log-store.js';
-import type { PartDeps } from '../part-deps.js';
+import type { Index } from '../../raft/types.ts';
+import { type DiskError, entriesText } from '../../storage/disk/disk.ts';
+import type { Scrub, ScrubFinding, ScrubStatus } from '../../storage/log/log-store.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** What the operator should do, by kind of damage. */
 const todos: Readonly<Record<ScrubFinding['kind'], string>> = {

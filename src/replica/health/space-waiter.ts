@@ -6,10 +6,10 @@
  * Invariant: only operations that may be interrupted at any step are repeated.
  */
 
-import type { Timer } from '../../base/clock.js';
-import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
-import type { DataDirectory } from '../data-directory.js';
-import type { PartDeps } from '../part-deps.js';
+import type { Timer } from '../../base/clock.ts';
+import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
+import type { DataDirectory } from '../data-directory.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** The shortest pause between attempts, milliseconds. A pause also lasts at least as long as the
  * last attempt, which may have written most of a large store. */

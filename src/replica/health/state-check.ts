@@ -9,21 +9,21 @@
  * versions may encode the state differently.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { Lane } from '../../base/scheduler.js';
-import { ViewEndedError } from '../../base/store.js';
-import type { Index } from '../../raft/types.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { FrozenKeys } from '../../state/keys/frozen-keys.js';
-import type { Machine } from '../../state/machine.js';
-import { canonicalRows } from '../../state/snapshots/canonical-rows.js';
-import { StateChunks } from '../../state/snapshots/state-codec.js';
-import { StateDigest } from '../../state/snapshots/state-digest.js';
-import type { FrozenState } from '../../state/snapshots/state-rows.js';
-import { logBaseToJson } from '../../storage/codecs/configuration-codec.js';
-import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
-import type { PartDeps } from '../part-deps.js';
-import { comparedMembersOf, compareStates } from './state-comparison.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { Lane } from '../../base/scheduler.ts';
+import { ViewEndedError } from '../../base/store.ts';
+import type { Index } from '../../raft/types.ts';
+import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { FrozenKeys } from '../../state/keys/frozen-keys.ts';
+import type { Machine } from '../../state/machine.ts';
+import { canonicalRows } from '../../state/snapshots/canonical-rows.ts';
+import { StateChunks } from '../../state/snapshots/state-codec.ts';
+import { StateDigest } from '../../state/snapshots/state-digest.ts';
+import type { FrozenState } from '../../state/snapshots/state-rows.ts';
+import { logBaseToJson } from '../../storage/codecs/configuration-codec.ts';
+import type { RecordSource, StateHash } from '../../transport/messages/member-record.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { comparedMembersOf, compareStates } from './state-comparison.ts';
 
 /**
  * How often the state hashes of the other members are read from gossip and compared, milliseconds.

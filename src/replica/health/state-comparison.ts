@@ -7,7 +7,7 @@
  * program version are compared.
  */
 
-import type { Configuration, MemberInfo } from '../../raft/types.js';
+import type { Configuration, MemberInfo } from '../../raft/types.ts';
 
 /** The fewest members among which a majority can outvote a damaged member. With fewer voters,
  * learners are compared too. */

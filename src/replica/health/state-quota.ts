@@ -8,20 +8,20 @@
  * apply the same entries, even with different limits.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { mebibyte } from '../../base/text/units.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { Command } from '../../state/commands/commands.js';
-import { weightOf } from '../../state/formats.js';
-import { shortBoundBytesMax } from '../../state/keys/key-span.js';
-import type { Machine } from '../../state/machine.js';
-import type { Weight } from '../../state/state-part.js';
-import { heapGrowthOf, longBoundBytesOf } from '../../state/state-weight.js';
-import type { Outcome } from '../api.js';
-import type { PartDeps } from '../part-deps.js';
-import { freeBytesOf } from '../reads/read-holds.js';
-import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { Command } from '../../state/commands/commands.ts';
+import { weightOf } from '../../state/formats.ts';
+import { shortBoundBytesMax } from '../../state/keys/key-span.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { Weight } from '../../state/state-part.ts';
+import { heapGrowthOf, longBoundBytesOf } from '../../state/state-weight.ts';
+import type { Outcome } from '../api.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { freeBytesOf } from '../reads/read-holds.ts';
+import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.ts';
 
 /** The warning about a nearly full state begins at `nearShare` of a limit, and ends below
  * `farShare`. */

@@ -9,11 +9,11 @@
  * No decision may depend on this time, because most clocks may be wrong (docs/adr/0020).
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import { durationText } from '../../base/text/units.js';
-import type { Configuration } from '../../raft/types.js';
-import type { PeerId } from '../../transport/transport.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { durationText } from '../../base/text/units.ts';
+import type { Configuration } from '../../raft/types.ts';
+import type { PeerId } from '../../transport/transport.ts';
 
 /** A clock that differs from the cluster's time by more than this counts as wrong, milliseconds.
  * etcd warns at the same difference. */

@@ -11,26 +11,26 @@
  * leader's term: in the log of another leader they are rejected.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Timer } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { leasesPerCommandMax } from '../../base/limits.js';
-import { textBytes } from '../../base/text/byte-text.js';
-import { TurnBatcher } from '../../base/turn-batcher.js';
-import type { LeaseStatus } from '../../proto/client/client-messages.js';
-import type { RaftCore } from '../../raft/core.js';
-import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
-import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { LogTime } from '../../state/commands/lease-commands.js';
-import type { LeaseState, LeaseView } from '../../state/leases/leases.js';
-import type { Machine } from '../../state/machine.js';
-import type { CommandOutcome } from '../api.js';
-import type { Requests } from '../consensus/requests.js';
-import type { DiskAlarm } from '../health/disk-alarm.js';
-import type { PartDeps } from '../part-deps.js';
-import { TimeCounter } from './time-counter.js';
+import { assert } from '../../base/assert.ts';
+import type { Timer } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { leasesPerCommandMax } from '../../base/limits.ts';
+import { textBytes } from '../../base/text/byte-text.ts';
+import { TurnBatcher } from '../../base/turn-batcher.ts';
+import type { LeaseStatus } from '../../proto/client/client-messages.ts';
+import type { RaftCore } from '../../raft/core.ts';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.ts';
+import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.ts';
+import type { Reply } from '../../state/commands/commands.ts';
+import type { LogTime } from '../../state/commands/lease-commands.ts';
+import type { LeaseState, LeaseView } from '../../state/leases/leases.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { CommandOutcome } from '../api.ts';
+import type { Requests } from '../consensus/requests.ts';
+import type { DiskAlarm } from '../health/disk-alarm.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { TimeCounter } from './time-counter.ts';
 
 /**
  * Bounds of the grace period in which owners can renew their leases after an outage, milliseconds.

@@ -9,8 +9,8 @@
  * never too high. Wall clocks are not used, and jumps of the monotonic clock are limited.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { LogTime } from '../../state/commands/lease-commands.js';
+import type { Clock } from '../../base/clock.ts';
+import type { LogTime } from '../../state/commands/lease-commands.ts';
 
 /** The most that the counted time advances between two readings, milliseconds. A leader that pauses
  * for longer loses its leadership, unless it is the only voter. */

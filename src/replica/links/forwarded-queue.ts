@@ -7,11 +7,11 @@
  * Invariant: commands begin in the order of their arrival, except renewals, which never wait.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { Pacer } from '../../base/pacer.js';
-import { mebibyte } from '../../base/text/units.js';
-import { isKeepalive } from '../consensus/requests.js';
+import type { Clock } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { Pacer } from '../../base/pacer.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { isKeepalive } from '../consensus/requests.ts';
 
 /** The most memory of waiting commands, bytes: several turns of the largest writes. */
 const bytesMax = 32 * mebibyte;

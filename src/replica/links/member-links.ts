@@ -6,24 +6,24 @@
  * server of this cluster.
  */
 
-import { trimBuffer } from '../../base/encoding/join-bytes.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { errorForRemote } from '../../proto/client/remote-view.js';
-import type { Message } from '../../raft/messages.js';
-import { type MemberId, type Membership, noMember } from '../../raft/types.js';
+import { trimBuffer } from '../../base/encoding/join-bytes.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { errorForRemote } from '../../proto/client/remote-view.ts';
+import type { Message } from '../../raft/messages.ts';
+import { type MemberId, type Membership, noMember } from '../../raft/types.ts';
 import {
   decodeForward,
   encodeForward,
   type ForwardMessage,
-} from '../../transport/messages/forward-codec.js';
-import { decodeMessage, encodeMessage } from '../../transport/messages/message-codec.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { CommandOutcome } from '../api.js';
-import type { ForwardPort, Requests } from '../consensus/requests.js';
-import { type NoLeader, whyNoLeader } from '../leader-tracker.js';
-import type { PartDeps } from '../part-deps.js';
-import type { ForwardedQueue } from './forwarded-queue.js';
-import type { Peers } from './peers.js';
+} from '../../transport/messages/forward-codec.ts';
+import { decodeMessage, encodeMessage } from '../../transport/messages/message-codec.ts';
+import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { CommandOutcome } from '../api.ts';
+import type { ForwardPort, Requests } from '../consensus/requests.ts';
+import { type NoLeader, whyNoLeader } from '../leader-tracker.ts';
+import type { PartDeps } from '../part-deps.ts';
+import type { ForwardedQueue } from './forwarded-queue.ts';
+import type { Peers } from './peers.ts';
 
 /** When a client may retry after NO_LEADER, milliseconds. */
 const noLeaderRetryMillis = 200;

@@ -7,8 +7,8 @@
  * or incarnation than in a committed configuration.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import {
   formatAddress,
   hostOf,
@@ -16,13 +16,13 @@ import {
   isWildcardHost,
   parseAddress,
   portOf,
-} from '../../base/encoding/addresses.js';
-import type { Log } from '../../base/log.js';
-import { addressesForRemote } from '../../proto/client/remote-view.js';
-import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
-import type { RestoredReport } from '../../transport/messages/handshake.js';
-import type { Handshake, LinkPath, PeerId, Transport } from '../../transport/transport.js';
-import { probeTopology } from './probe-topology.js';
+} from '../../base/encoding/addresses.ts';
+import type { Log } from '../../base/log.ts';
+import { addressesForRemote } from '../../proto/client/remote-view.ts';
+import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.ts';
+import type { RestoredReport } from '../../transport/messages/handshake.ts';
+import type { Handshake, LinkPath, PeerId, Transport } from '../../transport/transport.ts';
+import { probeTopology } from './probe-topology.ts';
 
 /** The most peers in the address book. Beyond this limit, a new peer replaces an unused peer. */
 const savedPeersMax = 1024;

@@ -10,8 +10,8 @@
  * everyone. Both relations are symmetric.
  */
 
-import { isVoter } from '../../raft/configuration/quorum.js';
-import type { Configuration } from '../../raft/types.js';
+import { isVoter } from '../../raft/configuration/quorum.ts';
+import type { Configuration } from '../../raft/types.ts';
 
 /** The neighbours of a server, by peer id. */
 export interface ProbeTopology {

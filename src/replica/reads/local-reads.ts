@@ -4,22 +4,22 @@
  * of a key revision that this server has not reached yet.
  */
 
-import { assert } from '../../base/assert.js';
-import type { KeyResult } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { leaseNotFound } from '../../base/lease-id.js';
-import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.js';
-import type { Consistency, LeaseStatus } from '../../proto/client/client-messages.js';
-import type { RangeOp, TxnOp } from '../../state/commands/key-commands.js';
-import type { Machine } from '../../state/machine.js';
-import type { KeysRead, Outcome, ReplicaApi } from '../api.js';
-import type { Reads } from '../consensus/reads.js';
-import type { LeaseManager } from '../leases/lease-manager.js';
-import type { PartDeps } from '../part-deps.js';
-import type { MemberSnapshots } from '../snapshots/member-snapshots.js';
-import { type LongRead, type LongReadCaller, LongReads } from './long-read.js';
-import type { ReadHolds } from './read-holds.js';
-import type { RecordReader } from './record-reader.js';
+import { assert } from '../../base/assert.ts';
+import type { KeyResult } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { leaseNotFound } from '../../base/lease-id.ts';
+import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.ts';
+import type { Consistency, LeaseStatus } from '../../proto/client/client-messages.ts';
+import type { RangeOp, TxnOp } from '../../state/commands/key-commands.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { KeysRead, Outcome, ReplicaApi } from '../api.ts';
+import type { Reads } from '../consensus/reads.ts';
+import type { LeaseManager } from '../leases/lease-manager.ts';
+import type { PartDeps } from '../part-deps.ts';
+import type { MemberSnapshots } from '../snapshots/member-snapshots.ts';
+import { type LongRead, type LongReadCaller, LongReads } from './long-read.ts';
+import type { ReadHolds } from './read-holds.ts';
+import type { RecordReader } from './record-reader.ts';
 
 /** The parts of a member that reads use. */
 interface Member {

@@ -6,11 +6,11 @@
  * theirs, wait, and begin again. Each read is answered once, also if the store fails.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { type ErrorInfo, readNotWanted } from '../../base/errors.js';
-import { Pacer } from '../../base/pacer.js';
-import { Semaphore } from '../../base/semaphore.js';
-import type { IsWanted, Outcome } from '../api.js';
+import type { Clock } from '../../base/clock.ts';
+import { type ErrorInfo, readNotWanted } from '../../base/errors.ts';
+import { Pacer } from '../../base/pacer.ts';
+import { Semaphore } from '../../base/semaphore.ts';
+import type { IsWanted, Outcome } from '../api.ts';
 
 /** The most reads that may keep a partial result between two turns of the event loop. Each may hold
  * a few MiB. */

@@ -8,18 +8,18 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { ErrorInfo } from '../../base/errors.js';
+import type { ErrorInfo } from '../../base/errors.ts';
 import type {
   NamedRecord,
   PrefixPosition,
   StreamRecord,
-} from '../../proto/client/client-messages.js';
-import type { RecordPosition } from '../../state/commands/commands.js';
-import type { Machine } from '../../state/machine.js';
-import { type Deletion, deletionsMax } from '../../state/streams/deleted-streams.js';
-import type { Outcome, PrefixRead } from '../api.js';
-import type { LongRead } from './long-read.js';
-import type { RecordReader, StreamPosition } from './record-reader.js';
+} from '../../proto/client/client-messages.ts';
+import type { RecordPosition } from '../../state/commands/commands.ts';
+import type { Machine } from '../../state/machine.ts';
+import { type Deletion, deletionsMax } from '../../state/streams/deleted-streams.ts';
+import type { Outcome, PrefixRead } from '../api.ts';
+import type { LongRead } from './long-read.ts';
+import type { RecordReader, StreamPosition } from './record-reader.ts';
 
 /** How many streams, and how many deletions, a reader looks at in one turn of the event loop. Each
  * may need some rows of the store. */

@@ -9,11 +9,11 @@
  * Invariant: every hold ends, after a limited time or when the disk needs its space.
  */
 
-import { mebibyte } from '../../base/text/units.js';
-import type { KeyStoreView } from '../../state/keys/key-values.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import type { GuardedStore } from '../checkpoints/guarded-store.js';
-import type { PartDeps } from '../part-deps.js';
+import { mebibyte } from '../../base/text/units.ts';
+import type { KeyStoreView } from '../../state/keys/key-values.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import type { GuardedStore } from '../checkpoints/guarded-store.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** How long a client may take between two pages of a list (`pauseMillisMax`), and for all pages
  * after their revision was compacted (`totalMillisMax`), milliseconds. */

@@ -7,20 +7,20 @@
  * Records that are trimmed during the read are still returned.
  */
 
-import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { ReadRange, StreamRecord } from '../../proto/client/client-messages.js';
-import type { RaftCore } from '../../raft/core.js';
-import type { Entry, Index } from '../../raft/types.js';
-import { recordsIn } from '../../state/commands/command-codec.js';
-import type { RecordPosition } from '../../state/commands/commands.js';
-import type { Machine } from '../../state/machine.js';
-import { validateSameStream } from '../../state/streams/stream-validation.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import type { LogStore } from '../../storage/log/log-store.js';
-import type { Outcome, RecordsRead } from '../api.js';
-import { isStoreError } from '../checkpoints/guarded-store.js';
-import { type LongRead, storeFailed } from './long-read.js';
+import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { ReadRange, StreamRecord } from '../../proto/client/client-messages.ts';
+import type { RaftCore } from '../../raft/core.ts';
+import type { Entry, Index } from '../../raft/types.ts';
+import { recordsIn } from '../../state/commands/command-codec.ts';
+import type { RecordPosition } from '../../state/commands/commands.ts';
+import type { Machine } from '../../state/machine.ts';
+import { validateSameStream } from '../../state/streams/stream-validation.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import type { LogStore } from '../../storage/log/log-store.ts';
+import type { Outcome, RecordsRead } from '../api.ts';
+import { isStoreError } from '../checkpoints/guarded-store.ts';
+import { type LongRead, storeFailed } from './long-read.ts';
 
 /** The most records in one answer. */
 const recordsMax = 10_000;

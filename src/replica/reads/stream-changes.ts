@@ -7,14 +7,14 @@
  * is woken.
  */
 
-import type { Timer } from '../../base/clock.js';
-import type { GroupName } from '../../base/data.js';
-import type { PrefixPosition } from '../../proto/client/client-messages.js';
-import type { Machine } from '../../state/machine.js';
-import type { PrefixCursor, ReplicaApi } from '../api.js';
-import type { PartDeps } from '../part-deps.js';
-import { LongReads } from './long-read.js';
-import { PrefixReader, type PrefixReaderDeps } from './prefix-reader.js';
+import type { Timer } from '../../base/clock.ts';
+import type { GroupName } from '../../base/data.ts';
+import type { PrefixPosition } from '../../proto/client/client-messages.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { PrefixCursor, ReplicaApi } from '../api.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { LongReads } from './long-read.ts';
+import { PrefixReader, type PrefixReaderDeps } from './prefix-reader.ts';
 
 /** If woken consumers have not taken their records after this time, further consumers are woken;
  * milliseconds. */

@@ -8,13 +8,13 @@
  * in the snapshot can be read. A backup is therefore ended before the log fills the disk.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Index } from '../../raft/types.js';
-import { encodeTransfer } from '../../transport/messages/transfer-codec.js';
-import { isLastPart, type TransferPosition } from '../../transport/messages/transfer-position.js';
-import type { BackupAsked, Outcome } from '../api.js';
-import { freeBytesOf, isDiskShort } from '../reads/read-holds.js';
-import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Index } from '../../raft/types.ts';
+import { encodeTransfer } from '../../transport/messages/transfer-codec.ts';
+import { isLastPart, type TransferPosition } from '../../transport/messages/transfer-position.ts';
+import type { BackupAsked, Outcome } from '../api.ts';
+import { freeBytesOf, isDiskShort } from '../reads/read-holds.ts';
+import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.ts';
 
 /** Length of a frame, bytes. */
 const frameBytes = 1024 * 1024;

@@ -5,43 +5,43 @@
  * file connects the classes, and checks which peer may send which message.
  */
 
-import type { RaftCore } from '../../raft/core.js';
-import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
-import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import type { RecordSource } from '../../transport/messages/member-record.js';
+import type { RaftCore } from '../../raft/core.ts';
+import type { Index, LogBase, MemberId, Membership } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.ts';
+import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.ts';
+import type { RecordSource } from '../../transport/messages/member-record.ts';
 import {
   decodeTransfer,
   encodeTransfer,
   type FileWish,
   type TransferMessage,
-} from '../../transport/messages/transfer-codec.js';
-import type { PeerId } from '../../transport/transport.js';
-import type { LogRead, Outcome } from '../api.js';
+} from '../../transport/messages/transfer-codec.ts';
+import type { PeerId } from '../../transport/transport.ts';
+import type { LogRead, Outcome } from '../api.ts';
 import {
   Checkpointer,
   type CheckpointOptions,
   checkpointDefaults,
-} from '../checkpoints/checkpointer.js';
-import type { GuardedStore } from '../checkpoints/guarded-store.js';
-import { StoreReserve } from '../checkpoints/store-reserve.js';
-import { Compactor } from '../compaction/compactor.js';
-import { SegmentCleaner } from '../compaction/segment-cleaner.js';
-import type { Applier } from '../consensus/applier.js';
-import type { DataDirectory } from '../data-directory.js';
-import type { DiskNews } from '../health/disk-alarm.js';
-import { ScrubReport } from '../health/scrub-report.js';
-import type { Peers } from '../links/peers.js';
-import type { PartDeps } from '../part-deps.js';
-import { freeBytesOf } from '../reads/read-holds.js';
-import { Backups } from './backups.js';
-import { encodeState } from './outgoing-snapshot.js';
-import { SnapshotOrders } from './snapshot-orders.js';
-import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
-import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';
-import { StoreFileSource } from './store-file-source.js';
+} from '../checkpoints/checkpointer.ts';
+import type { GuardedStore } from '../checkpoints/guarded-store.ts';
+import { StoreReserve } from '../checkpoints/store-reserve.ts';
+import { Compactor } from '../compaction/compactor.ts';
+import { SegmentCleaner } from '../compaction/segment-cleaner.ts';
+import type { Applier } from '../consensus/applier.ts';
+import type { DataDirectory } from '../data-directory.ts';
+import type { DiskNews } from '../health/disk-alarm.ts';
+import { ScrubReport } from '../health/scrub-report.ts';
+import type { Peers } from '../links/peers.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { freeBytesOf } from '../reads/read-holds.ts';
+import { Backups } from './backups.ts';
+import { encodeState } from './outgoing-snapshot.ts';
+import { SnapshotOrders } from './snapshot-orders.ts';
+import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.ts';
+import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.ts';
+import { StoreFileSource } from './store-file-source.ts';
 
 /** The most that `readLog` returns, unless one entry is longer, bytes. */
 const logBytesAtOnce = 1024 * 1024;

@@ -12,23 +12,23 @@
  * would keep new members out forever.
  */
 
-import { packedPageEnds, pageBytes } from '../../base/encoding/packed-pages.js';
-import type { Log } from '../../base/log.js';
-import type { Index } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import { StateChunks } from '../../state/snapshots/state-codec.js';
-import type { RetainedRecords } from '../../state/streams/retained-records.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
-import type { TransferPosition } from '../../transport/messages/transfer-position.js';
-import { PageBytes, type StoreFile } from './page-bytes.js';
+import { packedPageEnds, pageBytes } from '../../base/encoding/packed-pages.ts';
+import type { Log } from '../../base/log.ts';
+import type { Index } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import { StateChunks } from '../../state/snapshots/state-codec.ts';
+import type { RetainedRecords } from '../../state/streams/retained-records.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.ts';
+import type { TransferMessage } from '../../transport/messages/transfer-codec.ts';
+import type { TransferPosition } from '../../transport/messages/transfer-position.ts';
+import { PageBytes, type StoreFile } from './page-bytes.ts';
 import {
   type ReadFailure,
   type RetainedEntryDeps,
   RetainedEntryReader,
-} from './retained-entry-reader.js';
-import { type EncodedState, StateBytes, type StateBytesDeps } from './state-bytes.js';
+} from './retained-entry-reader.ts';
+import { type EncodedState, StateBytes, type StateBytesDeps } from './state-bytes.ts';
 
 /** Codes of read errors that a later read would meet again. Only after these errors may an entry be
  * skipped. */

@@ -9,19 +9,19 @@
  * Invariant: the pages are the same whether they come from the image or from the spool.
  */
 
-import { packedPageEnds, packedPagesMax, pageBytes } from '../../base/encoding/packed-pages.js';
-import type { StoreImage } from '../../base/store-image.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import { pagesWriteBytesMax, type Spool } from '../../storage/snapshots/snapshot-store.js';
-import { freeBytesOf, isDiskShort, shortDisk } from '../reads/read-holds.js';
+import { packedPageEnds, packedPagesMax, pageBytes } from '../../base/encoding/packed-pages.ts';
+import type { StoreImage } from '../../base/store-image.ts';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import { pagesWriteBytesMax, type Spool } from '../../storage/snapshots/snapshot-store.ts';
+import { freeBytesOf, isDiskShort, shortDisk } from '../reads/read-holds.ts';
 import {
   type BytesRead,
   closedSnapshot,
   isSpoolDue,
   readFailure,
   type StateBytesDeps,
-} from './state-bytes.js';
+} from './state-bytes.ts';
 
 /** The store's file at a checkpoint, ready to be sent. */
 export interface StoreFile {

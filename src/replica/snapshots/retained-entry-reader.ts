@@ -7,15 +7,15 @@
  * that cannot be read is never skipped without an error.
  */
 
-import { ViewEndedError } from '../../base/store.js';
-import type { Entry, Index } from '../../raft/types.js';
-import { onlyRecords } from '../../state/commands/command-codec.js';
-import type { RetainedEntry, RetainedRecords } from '../../state/streams/retained-records.js';
-import { entryHeaderBytes } from '../../storage/codecs/entry-codec.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import type { IndexRange, LogStore } from '../../storage/log/log-store.js';
-import type { PartDeps } from '../part-deps.js';
-import { shortDisk } from '../reads/read-holds.js';
+import { ViewEndedError } from '../../base/store.ts';
+import type { Entry, Index } from '../../raft/types.ts';
+import { onlyRecords } from '../../state/commands/command-codec.ts';
+import type { RetainedEntry, RetainedRecords } from '../../state/streams/retained-records.ts';
+import { entryHeaderBytes } from '../../storage/codecs/entry-codec.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import type { IndexRange, LogStore } from '../../storage/log/log-store.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { shortDisk } from '../reads/read-holds.ts';
 
 /** Entries that are looked up in one turn of the event loop: about a millisecond. */
 const entriesAtOnce = 1024;

@@ -6,8 +6,8 @@
  * leads. Otherwise a transfer that takes longer than a Raft term would never end.
  */
 
-import type { Index, MemberId } from '../../raft/types.js';
-import type { PartDeps } from '../part-deps.js';
+import type { Index, MemberId } from '../../raft/types.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** How long the chosen sender may take to offer its snapshot, or to reconnect, milliseconds. */
 const answerMillisMax = 2000;

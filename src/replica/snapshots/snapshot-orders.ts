@@ -12,12 +12,12 @@
  * after that snapshot. Otherwise the follower would need another snapshot at once.
  */
 
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
-import type { CoreStatus, RaftCore } from '../../raft/core.js';
-import type { Index, MemberId } from '../../raft/types.js';
-import type { MemberRecord } from '../../transport/messages/member-record.js';
-import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-codec.js';
-import type { PartDeps } from '../part-deps.js';
+import type { SnapshotOnItsWay } from '../../proto/client/client-messages.ts';
+import type { CoreStatus, RaftCore } from '../../raft/core.ts';
+import type { Index, MemberId } from '../../raft/types.ts';
+import type { MemberRecord } from '../../transport/messages/member-record.ts';
+import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-codec.ts';
+import type { PartDeps } from '../part-deps.ts';
 
 /** How often the leader repeats its messages to followers that need a snapshot, milliseconds. */
 const repeatMillis = 200;

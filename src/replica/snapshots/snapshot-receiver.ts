@@ -8,33 +8,33 @@
  * data waits for the disk than a correct sender has in flight.
  */
 
-import { unpackPages } from '../../base/encoding/packed-pages.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { ProgressLog } from '../../base/progress-log.js';
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
-import type { Index, MemberId } from '../../raft/types.js';
-import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
+import { unpackPages } from '../../base/encoding/packed-pages.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { ProgressLog } from '../../base/progress-log.ts';
+import type { SnapshotOnItsWay } from '../../proto/client/client-messages.ts';
+import type { Index, MemberId } from '../../raft/types.ts';
+import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
 import {
   type IncomingSnapshot,
   type SnapshotOffer,
   type SnapshotStore,
   waitingBytesMax,
-} from '../../storage/snapshots/snapshot-store.js';
+} from '../../storage/snapshots/snapshot-store.ts';
 import type {
   FileWish,
   MessageOf,
   TransferMessage,
-} from '../../transport/messages/transfer-codec.js';
+} from '../../transport/messages/transfer-codec.ts';
 import {
   isLastPart,
   positionAfter,
   type TransferPart,
   type TransferPosition,
-} from '../../transport/messages/transfer-position.js';
-import type { DataDirectory } from '../data-directory.js';
-import type { PartDeps } from '../part-deps.js';
-import { SenderChoice } from './sender-choice.js';
-import { TransferProgress } from './snapshot-sender.js';
+} from '../../transport/messages/transfer-position.ts';
+import type { DataDirectory } from '../data-directory.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { SenderChoice } from './sender-choice.ts';
+import { TransferProgress } from './snapshot-sender.ts';
 
 const noSpace =
   'the disk has no space for the snapshot that this server needs to catch up: enlarge it, or ' +

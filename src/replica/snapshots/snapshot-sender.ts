@@ -8,17 +8,17 @@
  * continues from what the follower has by then.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { ProgressLog } from '../../base/progress-log.js';
-import { Lane, turnMillis } from '../../base/scheduler.js';
-import type { TokenBucket } from '../../base/token-bucket.js';
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
-import type { Index } from '../../raft/types.js';
-import type { SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
-import { encodeTransfer, type MessageOf } from '../../transport/messages/transfer-codec.js';
-import { isLastPart, type TransferPosition } from '../../transport/messages/transfer-position.js';
-import type { PartDeps } from '../part-deps.js';
-import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.js';
+import type { Clock } from '../../base/clock.ts';
+import { ProgressLog } from '../../base/progress-log.ts';
+import { Lane, turnMillis } from '../../base/scheduler.ts';
+import type { TokenBucket } from '../../base/token-bucket.ts';
+import type { SnapshotOnItsWay } from '../../proto/client/client-messages.ts';
+import type { Index } from '../../raft/types.ts';
+import type { SnapshotOffer } from '../../storage/snapshots/snapshot-store.ts';
+import { encodeTransfer, type MessageOf } from '../../transport/messages/transfer-codec.ts';
+import { isLastPart, type TransferPosition } from '../../transport/messages/transfer-position.ts';
+import type { PartDeps } from '../part-deps.ts';
+import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.ts';
 
 /** If a follower is silent for this long, the snapshot is offered again, milliseconds. */
 const silenceMillisMax = 5000;

@@ -7,19 +7,19 @@
  * Invariant: a snapshot contains only applied entries, and reaches at least as far as requested.
  */
 
-import type { Timer } from '../../base/clock.js';
-import { type Rate, TokenBucket } from '../../base/token-bucket.js';
-import type { Index, MemberId } from '../../raft/types.js';
+import type { Timer } from '../../base/clock.ts';
+import { type Rate, TokenBucket } from '../../base/token-bucket.ts';
+import type { Index, MemberId } from '../../raft/types.ts';
 import {
   encodeTransfer,
   type FileWish,
   type MessageOf,
-} from '../../transport/messages/transfer-codec.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { Peers } from '../links/peers.js';
-import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
-import { SnapshotSender, type TransferDeps } from './snapshot-sender.js';
-import type { StoreFileSource } from './store-file-source.js';
+} from '../../transport/messages/transfer-codec.ts';
+import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { Peers } from '../links/peers.ts';
+import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.ts';
+import { SnapshotSender, type TransferDeps } from './snapshot-sender.ts';
+import type { StoreFileSource } from './store-file-source.ts';
 
 /** The most snapshot transfers that run at full speed at once. Each uses all that the network and
  * this server's disk can give. */

@@ -10,13 +10,13 @@
  * error nothing more is read, because the encoder would seem to have reached its end.
  */
 
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { StoreDamageError, ViewEndedError } from '../../base/store.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import type { SnapshotStore, Spool } from '../../storage/snapshots/snapshot-store.js';
-import type { PartDeps } from '../part-deps.js';
-import { freeBytesOf, isDiskShort, shortDisk } from '../reads/read-holds.js';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import { StoreDamageError, ViewEndedError } from '../../base/store.ts';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import type { SnapshotStore, Spool } from '../../storage/snapshots/snapshot-store.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { freeBytesOf, isDiskShort, shortDisk } from '../reads/read-holds.ts';
 
 /** How much is encoded in one turn of the event loop, bytes: a few milliseconds. */
 const bytesPerTurn = 256 * 1024;

@@ -8,15 +8,15 @@
  * Source: docs/adr/0014.
  */
 
-import type { StoreImage } from '../../base/store-image.js';
-import { mebibyte } from '../../base/text/units.js';
-import type { Index, MemberId } from '../../raft/types.js';
-import type { Machine } from '../../state/machine.js';
-import type { FileWish } from '../../transport/messages/transfer-codec.js';
-import { checkpointHeader } from '../checkpoints/checkpoint.js';
-import type { GuardedStore } from '../checkpoints/guarded-store.js';
-import type { PartDeps } from '../part-deps.js';
-import type { StoreFile } from './page-bytes.js';
+import type { StoreImage } from '../../base/store-image.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import type { Index, MemberId } from '../../raft/types.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { FileWish } from '../../transport/messages/transfer-codec.ts';
+import { checkpointHeader } from '../checkpoints/checkpoint.ts';
+import type { GuardedStore } from '../checkpoints/guarded-store.ts';
+import type { PartDeps } from '../part-deps.ts';
+import type { StoreFile } from './page-bytes.ts';
 
 /** A follower needs this many times the file and the records, and `roomBytesMin` more. The rest is
  * for its log and its reserves, which a new member has not taken yet. */

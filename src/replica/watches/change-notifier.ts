@@ -3,12 +3,12 @@
  * changes of watched keys, and changes of users and roles.
  */
 
-import type { AuthState } from '../../state/commands/auth-commands.js';
-import type { Machine } from '../../state/machine.js';
-import type { ClientWatches, ReplicaApi, WatchListener } from '../api.js';
-import type { LocalReadsDeps } from '../reads/local-reads.js';
-import { StreamChanges } from '../reads/stream-changes.js';
-import { KeyWatches } from './key-watches.js';
+import type { AuthState } from '../../state/commands/auth-commands.ts';
+import type { Machine } from '../../state/machine.ts';
+import type { ClientWatches, ReplicaApi, WatchListener } from '../api.ts';
+import type { LocalReadsDeps } from '../reads/local-reads.ts';
+import { StreamChanges } from '../reads/stream-changes.ts';
+import { KeyWatches } from './key-watches.ts';
 
 /** Tells the clients of one server about applied changes of streams, keys, users and roles. */
 export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {

@@ -8,13 +8,13 @@
  * removes no change that the live group has not passed, unless the server ends its hold.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { Lane } from '../../base/scheduler.js';
-import type { WatchRequest } from '../../proto/client/client-messages.js';
-import { compactedAway, type KeyStoreView, validateHistory } from '../../state/keys/key-values.js';
-import type { ClientWatches, WatchListener } from '../api.js';
-import type { PartDeps } from '../part-deps.js';
-import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { Lane } from '../../base/scheduler.ts';
+import type { WatchRequest } from '../../proto/client/client-messages.ts';
+import { compactedAway, type KeyStoreView, validateHistory } from '../../state/keys/key-values.ts';
+import type { ClientWatches, WatchListener } from '../api.ts';
+import type { PartDeps } from '../part-deps.ts';
+import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.ts';
 
 /** The most watches per catch-up group. Larger groups read the history less often, but move to the
  * live group all at once, which takes some milliseconds. */

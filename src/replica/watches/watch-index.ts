@@ -4,9 +4,9 @@
  * 100,000 watches: the only watch of a key costs no more than its map entry.
  */
 
-import { assert } from '../../base/assert.js';
-import { Rng } from '../../base/rng.js';
-import { type ByteText, hashedCharsMax } from '../../base/text/byte-text.js';
+import { assert } from '../../base/assert.ts';
+import { Rng } from '../../base/rng.ts';
+import { type ByteText, hashedCharsMax } from '../../base/text/byte-text.ts';
 
 /** The key or range of keys that one watch covers. */
 export interface Watcher {

@@ -9,19 +9,19 @@
  * sent once, in order.
  */
 
-import { assert } from '../../base/assert.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Lane } from '../../base/scheduler.js';
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
-import type { WatchRequest, WatchRow } from '../../proto/client/client-messages.js';
-import { watchedBytes } from '../../proto/client/client-messages.js';
-import { type KeyChange, originOf } from '../../state/keys/key-history.js';
-import type { KeyReader } from '../../state/keys/key-reader.js';
-import type { KeySpan } from '../../state/keys/key-span.js';
-import type { KeyStoreView } from '../../state/keys/key-values.js';
-import type { KeyVersion } from '../../state/keys/key-version.js';
-import type { WatchListener } from '../api.js';
-import { behindAllKeys, type Watcher, WatchIndex } from './watch-index.js';
+import { assert } from '../../base/assert.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Lane } from '../../base/scheduler.ts';
+import { type ByteText, byteText } from '../../base/text/byte-text.ts';
+import type { WatchRequest, WatchRow } from '../../proto/client/client-messages.ts';
+import { watchedBytes } from '../../proto/client/client-messages.ts';
+import { type KeyChange, originOf } from '../../state/keys/key-history.ts';
+import type { KeyReader } from '../../state/keys/key-reader.ts';
+import type { KeySpan } from '../../state/keys/key-span.ts';
+import type { KeyStoreView } from '../../state/keys/key-values.ts';
+import type { KeyVersion } from '../../state/keys/key-version.ts';
+import type { WatchListener } from '../api.ts';
+import { behindAllKeys, type Watcher, WatchIndex } from './watch-index.ts';
 
 /** Larger revisions are sent in parts of this size, bytes. A single larger change makes a larger
  * part: a change is never separated from its previous value, so no listener has to keep half of the

@@ -7,11 +7,11 @@
  */
 
 import { appendFile } from 'node:fs/promises';
-import type { Clock, Timer } from '../../base/clock.js';
-import { invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { printable } from '../../base/text/one-line.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { invalidInput } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { printable } from '../../base/text/one-line.ts';
 
 /** How long audit lines are gathered before a write, and the pause after a failed write,
  * milliseconds. */

@@ -7,14 +7,14 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { backgroundClock } from '../../base/node-clock.js';
-import { fileErrorText } from '../../transport/network/file-errors.js';
-import { readSmallFile } from '../../transport/network/small-file.js';
-import type { Certificates } from '../../transport/port/http-access.js';
-import type { ServerConfig } from '../settings/config.js';
-import { readInTime, watchFiles } from './watched-files.js';
+import { invalidInput } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { backgroundClock } from '../../base/node-clock.ts';
+import { fileErrorText } from '../../transport/network/file-errors.ts';
+import { readSmallFile } from '../../transport/network/small-file.ts';
+import type { Certificates } from '../../transport/port/http-access.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { readInTime, watchFiles } from './watched-files.ts';
 
 /** Reads a server's certificate files, and keeps watching them; null: the settings name none.
  * @throws QuorateError if the files cannot be used */

@@ -6,11 +6,11 @@
 import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { Clock } from '../../base/clock.js';
-import { unlessThrown } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
-import { type Certificates, certificateOf } from '../../transport/port/http-access.js';
+import type { Clock } from '../../base/clock.ts';
+import { unlessThrown } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.ts';
+import { type Certificates, certificateOf } from '../../transport/port/http-access.ts';
 
 /** How long the computed expiry times are cached for the status, milliseconds. */
 const cacheMillis = 5000;

@@ -11,19 +11,19 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { promisify } from 'node:util';
-import { isLoopbackHost, portOf } from '../../base/encoding/addresses.js';
-import { invalidInput } from '../../base/errors.js';
-import { type Log, silentLog } from '../../base/log.js';
-import { backgroundClock } from '../../base/node-clock.js';
-import { type Owner, SocketOwners } from '../../transport/network/socket-owners.js';
-import { ownHostOf } from '../../transport/network/socket-path.js';
+import { isLoopbackHost, portOf } from '../../base/encoding/addresses.ts';
+import { invalidInput } from '../../base/errors.ts';
+import { type Log, silentLog } from '../../base/log.ts';
+import { backgroundClock } from '../../base/node-clock.ts';
+import { type Owner, SocketOwners } from '../../transport/network/socket-owners.ts';
+import { ownHostOf } from '../../transport/network/socket-path.ts';
 import {
   type Admission,
   anyAccount,
   everybody,
   thisMachine,
-} from '../../transport/port/admission.js';
-import type { ServerConfig } from '../settings/config.js';
+} from '../../transport/port/admission.ts';
+import type { ServerConfig } from '../settings/config.ts';
 
 /** The number of uids of Linux. A namespace that maps them all needs no overflow uid. */
 const uidCount = 2 ** 32 - 1;

@@ -5,11 +5,11 @@
  */
 
 import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { Claims, LoginOptions } from '../../api/auth/logins.js';
-import { tokenKeyBytes } from '../../base/limits.js';
-import type { ServerConfig } from '../settings/config.js';
-import { BcryptThread } from './bcrypt-thread.js';
-import { Passwords, type PasswordsDeps } from './passwords.js';
+import type { Claims, LoginOptions } from '../../api/auth/logins.ts';
+import { tokenKeyBytes } from '../../base/limits.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { BcryptThread } from './bcrypt-thread.ts';
+import { Passwords, type PasswordsDeps } from './passwords.ts';
 
 const header = encoded({ alg: 'HS256', typ: 'JWT' });
 

@@ -7,18 +7,18 @@ import { X509Certificate } from 'node:crypto';
 import * as fs from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import type { Clock } from '../../base/clock.js';
-import { invalidInput } from '../../base/errors.js';
+import type { Clock } from '../../base/clock.ts';
+import { invalidInput } from '../../base/errors.ts';
 import {
   type NetworkSecret,
   newSecretText,
   parseSecret,
-} from '../../transport/network/network-secret.js';
-import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.js';
-import type { Certificates } from '../../transport/port/http-access.js';
-import { Authority } from './authority.js';
-import { checked } from './certificate-files.js';
-import { revokedIds } from './revocation-list.js';
+} from '../../transport/network/network-secret.ts';
+import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.ts';
+import type { Certificates } from '../../transport/port/http-access.ts';
+import { Authority } from './authority.ts';
+import { checked } from './certificate-files.ts';
+import { revokedIds } from './revocation-list.ts';
 
 const dayMillis = 86_400_000;
 

@@ -10,14 +10,14 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { Attempt } from '../../api/auth/logins.js';
-import type { Clock } from '../../base/clock.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import type { Rate } from '../../base/token-bucket.js';
-import type { Outcome } from '../../replica/api.js';
-import { FairQueue } from '../../transport/port/fair-queue.js';
-import type { BcryptThread } from './bcrypt-thread.js';
+import type { Attempt } from '../../api/auth/logins.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { Rate } from '../../base/token-bucket.ts';
+import type { Outcome } from '../../replica/api.ts';
+import { FairQueue } from '../../transport/port/fair-queue.ts';
+import type { BcryptThread } from './bcrypt-thread.ts';
 
 /** Most passwords that may wait to be hashed or checked. */
 const waitingMax = 1024;

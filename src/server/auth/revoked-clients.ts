@@ -7,14 +7,14 @@
  */
 
 import type { TLSSocket } from 'node:tls';
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.js';
-import { remoteAddressOf } from '../../transport/network/socket-path.js';
-import type { Revocations } from '../../transport/port/http-access.js';
-import { checked } from './certificate-files.js';
-import { certificateId, revokedIds } from './revocation-list.js';
-import { readInTime, watchFiles } from './watched-files.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.ts';
+import { remoteAddressOf } from '../../transport/network/socket-path.ts';
+import type { Revocations } from '../../transport/port/http-access.ts';
+import { checked } from './certificate-files.ts';
+import { certificateId, revokedIds } from './revocation-list.ts';
+import { readInTime, watchFiles } from './watched-files.ts';
 
 export class RevokedClients implements Revocations {
   /** The timer that reads the revocation list again. Cancel it when the server ends. */

@@ -2,19 +2,19 @@
  * Opens the files that protect a server, and reports how it is protected.
  */
 
-import { invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { backgroundClock, nodeClock } from '../../base/node-clock.js';
-import type { SecurityStatus } from '../../proto/client/client-messages.js';
-import type { Certificates } from '../../transport/port/http-access.js';
-import { exposureWarning, openness, validateExposure } from '../process/exposure.js';
-import type { ServerConfig } from '../settings/config.js';
-import { certificatesOf } from '../settings/http-settings.js';
-import { readSaslUsers } from '../settings/zookeeper-settings.js';
-import { AuditFile } from './audit-file.js';
-import { Expiry } from './expiry.js';
-import { admissionOf } from './local-accounts.js';
-import { RevokedClients } from './revoked-clients.js';
+import { invalidInput } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { backgroundClock, nodeClock } from '../../base/node-clock.ts';
+import type { SecurityStatus } from '../../proto/client/client-messages.ts';
+import type { Certificates } from '../../transport/port/http-access.ts';
+import { exposureWarning, openness, validateExposure } from '../process/exposure.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { certificatesOf } from '../settings/http-settings.ts';
+import { readSaslUsers } from '../settings/zookeeper-settings.ts';
+import { AuditFile } from './audit-file.ts';
+import { Expiry } from './expiry.ts';
+import { admissionOf } from './local-accounts.ts';
+import { RevokedClients } from './revoked-clients.ts';
 
 /** A server's certificates, audit log and SASL users, with functions that report how it is
  * protected. */

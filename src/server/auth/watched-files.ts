@@ -6,8 +6,8 @@
  */
 
 import { constants } from 'node:fs';
-import type { Clock, Timer } from '../../base/clock.js';
-import { loadSmallFile } from '../../transport/network/small-file.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { loadSmallFile } from '../../transport/network/small-file.ts';
 
 /** The time between two reads of watched files, and the limit for one, milliseconds. */
 const reloadMillis = 1000;

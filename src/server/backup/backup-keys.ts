@@ -5,9 +5,9 @@
  */
 
 import { Readable } from 'node:stream';
-import { invalidInput } from '../../base/errors.js';
-import { fileErrorText } from '../../transport/network/file-errors.js';
-import { loadSmallFile } from '../../transport/network/small-file.js';
+import { invalidInput } from '../../base/errors.ts';
+import { fileErrorText } from '../../transport/network/file-errors.ts';
+import { loadSmallFile } from '../../transport/network/small-file.ts';
 
 /** Encrypts and decrypts backups with the keys of one key file. */
 export interface BackupKeys {

@@ -11,20 +11,20 @@
 
 import { rm } from 'node:fs/promises';
 import * as path from 'node:path';
-import type { Clock, Timer } from '../../base/clock.js';
-import { backupErrorBytesMax } from '../../base/encoding/text-limits.js';
-import type { Log } from '../../base/log.js';
-import { oneLine } from '../../base/text/one-line.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import type { MemberRecord } from '../../transport/messages/member-record.js';
-import type { ServerConfig } from '../settings/config.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { backupErrorBytesMax } from '../../base/encoding/text-limits.ts';
+import type { Log } from '../../base/log.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import type { MemberRecord } from '../../transport/messages/member-record.ts';
+import type { ServerConfig } from '../settings/config.ts';
 import {
   type AgentReport,
   type CommandOptions,
   finishMillisMax,
   runSnapshotCommand,
   temporaryNameFor,
-} from './commands.js';
+} from './commands.ts';
 
 /** With continuous backups, servers keep their log entries for this long, milliseconds. So shipping
  * can continue after an outage of the backup store, also under another leader. The setting

@@ -13,12 +13,12 @@ import { writeFile } from 'node:fs/promises';
 import * as os from 'node:os';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
-import { portOf } from '../../base/encoding/addresses.js';
-import { unlessThrown } from '../../base/errors.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import { ownProgram } from '../own-program.js';
-import { localAddress } from '../remote-status.js';
-import type { ServerConfig } from '../settings/config.js';
+import { portOf } from '../../base/encoding/addresses.ts';
+import { unlessThrown } from '../../base/errors.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import { ownProgram } from '../own-program.ts';
+import { localAddress } from '../remote-status.ts';
+import type { ServerConfig } from '../settings/config.ts';
 
 /** One line of JSON that the backup agent (`quorate snapshot agent`) prints for its server. */
 export type AgentReport =

@@ -3,15 +3,15 @@
  * let only one server restore the cluster are in tools/backup/continuous/restore-request.ts.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { ProgressLog } from '../../base/progress-log.js';
-import { directoryAt } from '../data-directory/directory-access.js';
-import { peekIdentity } from '../migrations/migrate-directory.js';
-import type { ServerConfig } from '../settings/config.js';
-import { clusterNameDefault } from '../settings/settings.js';
-import { runSnapshotCommand } from './commands.js';
+import { QuorateError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { ProgressLog } from '../../base/progress-log.ts';
+import { directoryAt } from '../data-directory/directory-access.ts';
+import { peekIdentity } from '../migrations/migrate-directory.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { clusterNameDefault } from '../settings/settings.ts';
+import { runSnapshotCommand } from './commands.ts';
 
 /** One line of JSON from `quorate snapshot restore-once`: progress, a warning, or the final result,
  * which names the server that has claimed the restore. */

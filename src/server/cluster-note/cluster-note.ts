@@ -10,16 +10,16 @@
 import * as fs from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import * as v from 'valibot';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
-import type { Log } from '../../base/log.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import { readChecked, writeChecked } from '../../storage/disk/checked-file.js';
-import { promised } from '../../storage/disk/disk-errors.js';
-import { stateDirectory } from '../../transport/network/account-directories.js';
-import { sha256 } from '../data-directory/bootstrap.js';
-import { directoryAt } from '../data-directory/directory-access.js';
-import { isOnThisMachine } from '../own-machine.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
+import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
+import type { Log } from '../../base/log.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import { readChecked, writeChecked } from '../../storage/disk/checked-file.ts';
+import { promised } from '../../storage/disk/disk-errors.ts';
+import { stateDirectory } from '../../transport/network/account-directories.ts';
+import { sha256 } from '../data-directory/bootstrap.ts';
+import { directoryAt } from '../data-directory/directory-access.ts';
+import { isOnThisMachine } from '../own-machine.ts';
 
 const format = 1;
 

@@ -7,13 +7,13 @@
  * its terminal says so.
  */
 
-import { type Log, silentLog } from '../../base/log.js';
-import { createInsteadAdvice } from '../../cluster/discovery/cluster-discovery.js';
-import { isUnclaimed } from '../data-directory/server-name.js';
-import type { ServerConfig } from '../settings/config.js';
-import { hasPeers } from '../settings/seed-sources.js';
-import { ClusterNote } from './cluster-note.js';
-import { type Ask, offerNewCluster } from './new-cluster-offer.js';
+import { type Log, silentLog } from '../../base/log.ts';
+import { createInsteadAdvice } from '../../cluster/discovery/cluster-discovery.ts';
+import { isUnclaimed } from '../data-directory/server-name.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { hasPeers } from '../settings/seed-sources.ts';
+import { ClusterNote } from './cluster-note.ts';
+import { type Ask, offerNewCluster } from './new-cluster-offer.ts';
 
 export interface LostDataDeps {
   readonly log: Log;

@@ -5,7 +5,7 @@
 
 import { connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { hostOf, portOf } from '../../base/encoding/addresses.js';
+import { hostOf, portOf } from '../../base/encoding/addresses.ts';
 
 /** How long a member may take to accept a connection, and the pause before the next attempt,
  * milliseconds. */

@@ -6,19 +6,19 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
-import { hasCode, QuorateError } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
+import { hasCode, QuorateError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
 import {
   bootstrapBase,
   bootstrapRecord,
   clusterIdOf,
   type Hash,
-} from '../../cluster/bootstrap/rules/bootstrap-record.js';
-import type { BootstrapMember, SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import type { LogBase, Membership } from '../../raft/types.js';
-import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.js';
-import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
-import { promised } from '../../storage/disk/disk-errors.js';
+} from '../../cluster/bootstrap/rules/bootstrap-record.ts';
+import type { BootstrapMember, SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import type { LogBase, Membership } from '../../raft/types.ts';
+import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.ts';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
+import { promised } from '../../storage/disk/disk-errors.ts';
 
 /** SHA-256, hex. */
 export const sha256: Hash = (bytes) => createHash('sha256').update(bytes).digest('hex');

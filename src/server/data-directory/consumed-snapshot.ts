@@ -9,13 +9,13 @@
  */
 
 import { open } from 'node:fs/promises';
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { RowChanges, Store, StoreError } from '../../base/store.js';
-import { mebibyte } from '../../base/text/units.js';
-import type { FrameSource } from '../../storage/snapshots/snapshot-reader.js';
-import { storeError, toThrow } from '../../storage/store/store-error.js';
-import { whenSpace } from './full-disk.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { RowChanges, Store, StoreError } from '../../base/store.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import type { FrameSource } from '../../storage/snapshots/snapshot-reader.ts';
+import { storeError, toThrow } from '../../storage/store/store-error.ts';
+import { whenSpace } from './full-disk.ts';
 
 /** The snapshot is consumed only if this share of it has fitted into the store. The rest then moves
  * only a few times, and the share shows how large the store will be. */

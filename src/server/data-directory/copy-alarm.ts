@@ -13,10 +13,10 @@
  * other server could send false ones.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import type { CopyNotice, PeerId } from '../../transport/transport.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import type { CopyNotice, PeerId } from '../../transport/transport.ts';
 
 /** Time until an address with a copy, or without an answer, is asked again, milliseconds. */
 const againMillis = 10_000;

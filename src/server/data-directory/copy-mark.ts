@@ -10,11 +10,11 @@
 
 import * as fs from 'node:fs';
 import * as v from 'valibot';
-import { parseJson } from '../../base/encoding/schemas.js';
-import { QuorateError, unlessThrown } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { syncDirectory } from '../../storage/store/store-files.js';
-import { readSmallFile } from '../../transport/network/small-file.js';
+import { parseJson } from '../../base/encoding/schemas.ts';
+import { QuorateError, unlessThrown } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { syncDirectory } from '../../storage/store/store-files.ts';
+import { readSmallFile } from '../../transport/network/small-file.ts';
 
 const markSchema = v.object({ incarnation: v.string(), reason: v.string() });
 

@@ -16,45 +16,45 @@
  */
 
 import * as fs from 'node:fs';
-import { assert } from '../../base/assert.js';
-import type { Clock } from '../../base/clock.js';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import { isVoter } from '../../raft/configuration/quorum.js';
-import type { LogBase, Membership } from '../../raft/types.js';
-import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
-import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
+import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.ts';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import { isVoter } from '../../raft/configuration/quorum.ts';
+import type { LogBase, Membership } from '../../raft/types.ts';
+import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.ts';
+import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.ts';
 import {
   type Identity,
   loadAddressBook,
   saveAddressBook,
   saveBootstrap,
   saveIdentity,
-} from '../../storage/directory/directory-files.js';
-import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
-import { type NotesFile, openNotes } from '../../storage/directory/member-notes.js';
-import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
-import { type DiskError, type Done, inSequence, type Step } from '../../storage/disk/disk.js';
-import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/disk/disk-errors.js';
-import { NodeDisk } from '../../storage/disk/node-disk.js';
-import { newestConfiguration } from '../../storage/log/log-store.js';
-import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
-import { Scrubber } from '../../storage/log/scrubber.js';
-import type { WalDeps } from '../../storage/log/wal-options.js';
-import { openIncoming } from '../../storage/snapshots/incoming-files.js';
-import { installSnapshot } from '../../storage/snapshots/installing.js';
-import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
-import { addonPath } from '../../storage/store/addon-path.js';
-import { LmdbStore } from '../../storage/store/lmdb-store.js';
-import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
-import { peekIdentity } from '../migrations/migrate-directory.js';
-import { randomHex, readBootstrap } from './bootstrap.js';
-import { ConsumedSnapshot } from './consumed-snapshot.js';
-import { rejectIfCopied } from './copy-mark.js';
-import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
+} from '../../storage/directory/directory-files.ts';
+import type { DirectoryLock } from '../../storage/directory/directory-lock.ts';
+import { type NotesFile, openNotes } from '../../storage/directory/member-notes.ts';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
+import { type DiskError, type Done, inSequence, type Step } from '../../storage/disk/disk.ts';
+import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../storage/disk/node-disk.ts';
+import { newestConfiguration } from '../../storage/log/log-store.ts';
+import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.ts';
+import { Scrubber } from '../../storage/log/scrubber.ts';
+import type { WalDeps } from '../../storage/log/wal-options.ts';
+import { openIncoming } from '../../storage/snapshots/incoming-files.ts';
+import { installSnapshot } from '../../storage/snapshots/installing.ts';
+import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.ts';
+import { addonPath } from '../../storage/store/addon-path.ts';
+import { LmdbStore } from '../../storage/store/lmdb-store.ts';
+import { generatePeerKey } from '../../transport/libp2p/peer-key.ts';
+import { peekIdentity } from '../migrations/migrate-directory.ts';
+import { randomHex, readBootstrap } from './bootstrap.ts';
+import { ConsumedSnapshot } from './consumed-snapshot.ts';
+import { rejectIfCopied } from './copy-mark.ts';
+import { directoryAt, makeDirectory, takeLock } from './directory-access.ts';
 import {
   freeSomeBlocks,
   hasMark,
@@ -63,13 +63,13 @@ import {
   removeMarks,
   shortageIn,
   whenSpace,
-} from './full-disk.js';
-import { asideName, freeBytesAt, setLogAside } from './log-aside.js';
-import { verifyStoreFile } from './received-store.js';
-import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
-import { removeState, stateDirectories, withState } from './snapshots.js';
-import { migrateAtStart } from './start-migration.js';
-import { storeScrub } from './store-scrub.js';
+} from './full-disk.ts';
+import { asideName, freeBytesAt, setLogAside } from './log-aside.ts';
+import { verifyStoreFile } from './received-store.ts';
+import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.ts';
+import { removeState, stateDirectories, withState } from './snapshots.ts';
+import { migrateAtStart } from './start-migration.ts';
+import { storeScrub } from './store-scrub.ts';
 
 /** The path of a data directory, and the server and cluster to which it must belong. */
 export interface DirectoryOptions {

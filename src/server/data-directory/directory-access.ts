@@ -8,17 +8,17 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { type ErrorCode, hasCode, QuorateError } from '../../base/errors.js';
+import { type ErrorCode, hasCode, QuorateError } from '../../base/errors.ts';
 import {
   type DirectoryLock,
   type DirectoryLockOptions,
   lockDirectory,
-} from '../../storage/directory/directory-lock.js';
-import { diskErrorOf } from '../../storage/disk/disk-errors.js';
-import { NodeDisk } from '../../storage/disk/node-disk.js';
-import { finishSwitch, switchPaths } from '../../storage/offline/directory-switch.js';
-import { syncDirectory } from '../../storage/store/store-files.js';
-import { settleMigration } from '../migrations/migrate-directory.js';
+} from '../../storage/directory/directory-lock.ts';
+import { diskErrorOf } from '../../storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../storage/disk/node-disk.ts';
+import { finishSwitch, switchPaths } from '../../storage/offline/directory-switch.ts';
+import { syncDirectory } from '../../storage/store/store-files.ts';
+import { settleMigration } from '../migrations/migrate-directory.ts';
 
 /** A directory on this machine, with all that storage/ needs to read and write its files. */
 export function directoryAt(directory: string, disk = new NodeDisk()) {

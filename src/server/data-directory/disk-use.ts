@@ -4,7 +4,7 @@
  */
 
 import { type StatsFs, statfs } from 'node:fs';
-import type { DiskSpace } from '../../replica/part-deps.js';
+import type { DiskSpace } from '../../replica/part-deps.ts';
 
 const refreshMillis = 1000;
 

@@ -6,18 +6,18 @@
  */
 
 import * as fs from 'node:fs';
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
-import { SpaceWaiter } from '../../replica/health/space-waiter.js';
-import { type DiskError, isOutOfSpace, type Step } from '../../storage/disk/disk.js';
-import { diskErrorOf } from '../../storage/disk/disk-errors.js';
-import { reserveName } from '../../storage/log/disk-space-guard.js';
-import { segmentBytesMinDefault } from '../../storage/log/wal-options.js';
-import { liveSegments } from '../../storage/segments/manifest.js';
-import { segmentPath } from '../../storage/segments/segment-files.js';
-import { endOfNonZero } from '../../storage/segments/segment-scan.js';
-import { syncDirectory } from '../../storage/store/store-files.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.ts';
+import { SpaceWaiter } from '../../replica/health/space-waiter.ts';
+import { type DiskError, isOutOfSpace, type Step } from '../../storage/disk/disk.ts';
+import { diskErrorOf } from '../../storage/disk/disk-errors.ts';
+import { reserveName } from '../../storage/log/disk-space-guard.ts';
+import { segmentBytesMinDefault } from '../../storage/log/wal-options.ts';
+import { liveSegments } from '../../storage/segments/manifest.ts';
+import { segmentPath } from '../../storage/segments/segment-files.ts';
+import { endOfNonZero } from '../../storage/segments/segment-scan.ts';
+import { syncDirectory } from '../../storage/store/store-files.ts';
 
 /** `discarded`: the member is gone, and its server starts over. `distrusted`: a wrong state. */
 export type Mark = 'discarded' | 'distrusted';

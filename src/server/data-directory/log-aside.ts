@@ -9,9 +9,9 @@
  */
 
 import * as fs from 'node:fs';
-import type { Log } from '../../base/log.js';
-import { syncDirectory } from '../../storage/store/store-files.js';
-import { segmentBytesFor } from './segment-bytes.js';
+import type { Log } from '../../base/log.ts';
+import { syncDirectory } from '../../storage/store/store-files.ts';
+import { segmentBytesFor } from './segment-bytes.ts';
 
 /** How many logs that were set aside are kept: the newest, and one more to compare it with. */
 const keptMax = 2;

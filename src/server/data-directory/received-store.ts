@@ -4,15 +4,15 @@
  * Invariant: LMDB opens the file only after the walk over its pages has found it intact.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import { checkpointHeader } from '../../replica/checkpoints/checkpoint.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
-import type { IncomingLocation } from '../../storage/snapshots/incoming-files.js';
-import { damageIn } from '../../storage/store/lmdb-pages.js';
-import { Snapshot } from '../../storage/store/snapshot.js';
-import { storeError, toThrow } from '../../storage/store/store-error.js';
-import { openToRead } from '../../storage/store/store-files.js';
-import { verifyFile } from '../../storage/store/verifier.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { checkpointHeader } from '../../replica/checkpoints/checkpoint.ts';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
+import type { IncomingLocation } from '../../storage/snapshots/incoming-files.ts';
+import { damageIn } from '../../storage/store/lmdb-pages.ts';
+import { Snapshot } from '../../storage/store/snapshot.ts';
+import { storeError, toThrow } from '../../storage/store/store-error.ts';
+import { openToRead } from '../../storage/store/store-files.ts';
+import { verifyFile } from '../../storage/store/verifier.ts';
 
 /** Verifies all pages and rows of the file, and reads the header of its checkpoint. */
 export const verifyStoreFile: NonNullable<IncomingLocation['verifyStoreFile']> = (

@@ -12,18 +12,18 @@
  * since the others may still be starting, and can be stopped at any time.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { hasCode } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { Seeds } from '../../cluster/discovery/seeds.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import type { Membership } from '../../raft/types.js';
-import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
-import { statusOf } from '../remote-status.js';
-import type { ServerConfig } from '../settings/config.js';
-import { seedSources } from '../settings/seed-sources.js';
-import type { OpenDirectory } from './data-directory.js';
+import type { Clock } from '../../base/clock.ts';
+import { hasCode } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { Seeds } from '../../cluster/discovery/seeds.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import type { Membership } from '../../raft/types.ts';
+import { generatePeerKey } from '../../transport/libp2p/peer-key.ts';
+import { statusOf } from '../remote-status.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { seedSources } from '../settings/seed-sources.ts';
+import type { OpenDirectory } from './data-directory.ts';
 
 /** Time between two rounds of asking the other members for a leader, milliseconds. An election
  * takes no longer. */

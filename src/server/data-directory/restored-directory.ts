@@ -6,18 +6,18 @@
  * accepted a write is never set aside here, after whatever crash.
  */
 
-import type { Log } from '../../base/log.js';
-import { nodeClock } from '../../base/node-clock.js';
-import type { ClusterNodeOptions } from '../../cluster/wiring/cluster-node.js';
-import type { Membership } from '../../raft/types.js';
-import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
-import type { Step } from '../../storage/disk/disk.js';
-import { promised } from '../../storage/disk/disk-errors.js';
-import type { RestoredReport } from '../../transport/messages/handshake.js';
-import type { ServerConfig } from '../settings/config.js';
-import { hasPeers } from '../settings/seed-sources.js';
-import type { OpenDirectory } from './data-directory.js';
-import { shortageIn, whenSpace } from './full-disk.js';
+import type { Log } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import type { ClusterNodeOptions } from '../../cluster/wiring/cluster-node.ts';
+import type { Membership } from '../../raft/types.ts';
+import { closeOpened, type OpenedLog } from '../../replica/data-directory.ts';
+import type { Step } from '../../storage/disk/disk.ts';
+import { promised } from '../../storage/disk/disk-errors.ts';
+import type { RestoredReport } from '../../transport/messages/handshake.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { hasPeers } from '../settings/seed-sources.ts';
+import type { OpenDirectory } from './data-directory.ts';
+import { shortageIn, whenSpace } from './full-disk.ts';
 
 export interface RestoredDirectoryDeps {
   readonly directory: OpenDirectory;

@@ -4,9 +4,9 @@
  */
 
 import { statfsSync } from 'node:fs';
-import { QuorateError } from '../../base/errors.js';
-import { mebibyte } from '../../base/text/units.js';
-import { segmentBytesMaxDefault } from '../../storage/log/log-store.js';
+import { QuorateError } from '../../base/errors.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { segmentBytesMaxDefault } from '../../storage/log/log-store.ts';
 
 /** A log segment takes at most 1/32 of the disk, so disks of 2 GiB and more get the full 64 MiB.
  * The minimum size suffices for elections on a full disk. */

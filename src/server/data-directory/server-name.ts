@@ -7,15 +7,15 @@
  */
 
 import { hostname } from 'node:os';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.js';
-import { attempted } from '../../storage/disk/disk-errors.js';
-import { newestConfiguration } from '../../storage/log/log-store.js';
-import { checkLog } from '../../storage/offline/log-check.js';
-import { peekIdentity } from '../migrations/migrate-directory.js';
-import { settings } from '../settings/settings.js';
-import { randomHex } from './bootstrap.js';
-import { directoryAt } from './directory-access.js';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.ts';
+import { attempted } from '../../storage/disk/disk-errors.ts';
+import { newestConfiguration } from '../../storage/log/log-store.ts';
+import { checkLog } from '../../storage/offline/log-check.ts';
+import { peekIdentity } from '../migrations/migrate-directory.ts';
+import { settings } from '../settings/settings.ts';
+import { randomHex } from './bootstrap.ts';
+import { directoryAt } from './directory-access.ts';
 
 /** The random part of a new name, bytes. Host names alone repeat, as in containers and clones. */
 const randomBytes = 4;

@@ -4,27 +4,27 @@
  */
 
 import * as fs from 'node:fs';
-import type { Log } from '../../base/log.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { ProgressLog } from '../../base/progress-log.js';
-import type { Index } from '../../raft/types.js';
-import type { StoreDirectory } from '../../replica/checkpoints/open-state.js';
-import { addState, type OpenedLog } from '../../replica/data-directory.js';
-import { machineVersions } from '../../state/versions.js';
-import { promised } from '../../storage/disk/disk-errors.js';
-import type { OpenedWal } from '../../storage/log/open-wal.js';
-import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
+import type { Log } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { ProgressLog } from '../../base/progress-log.ts';
+import type { Index } from '../../raft/types.ts';
+import type { StoreDirectory } from '../../replica/checkpoints/open-state.ts';
+import { addState, type OpenedLog } from '../../replica/data-directory.ts';
+import { machineVersions } from '../../state/versions.ts';
+import { promised } from '../../storage/disk/disk-errors.ts';
+import type { OpenedWal } from '../../storage/log/open-wal.ts';
+import { incomingDirectory } from '../../storage/snapshots/incoming-files.ts';
 import {
   SnapshotFiles,
   type SnapshotFilesDeps,
   snapshotsDirectory,
   storeFileName,
-} from '../../storage/snapshots/snapshot-files.js';
-import { openStore } from '../../storage/store/lmdb-store.js';
-import { storeError } from '../../storage/store/store-error.js';
-import { adoptFile, syncDirectory } from '../../storage/store/store-files.js';
-import type { ConsumedSnapshot } from './consumed-snapshot.js';
-import { directoryAt } from './directory-access.js';
+} from '../../storage/snapshots/snapshot-files.ts';
+import { openStore } from '../../storage/store/lmdb-store.ts';
+import { storeError } from '../../storage/store/store-error.ts';
+import { adoptFile, syncDirectory } from '../../storage/store/store-files.ts';
+import type { ConsumedSnapshot } from './consumed-snapshot.ts';
+import { directoryAt } from './directory-access.ts';
 
 /** Name of the store's directory within the data directory. */
 export const storeName = 'store';

@@ -4,13 +4,13 @@
  * server can use that cluster meanwhile.
  */
 
-import { givesUpAtStart } from '../../cluster/bootstrap/rules/giving-up.js';
-import { checkUnused, mayBeUnused } from '../../cluster/bootstrap/unused-log.js';
-import type { Membership } from '../../raft/types.js';
-import type { OpenedLog } from '../../replica/data-directory.js';
-import { namesOtherServer } from '../own-machine.js';
-import type { ServerConfig } from '../settings/config.js';
-import type { OpenDirectory } from './data-directory.js';
+import { givesUpAtStart } from '../../cluster/bootstrap/rules/giving-up.ts';
+import { checkUnused, mayBeUnused } from '../../cluster/bootstrap/unused-log.ts';
+import type { Membership } from '../../raft/types.ts';
+import type { OpenedLog } from '../../replica/data-directory.ts';
+import { namesOtherServer } from '../own-machine.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import type { OpenDirectory } from './data-directory.ts';
 
 /**
  * @param giveUp ends a wait for disk space

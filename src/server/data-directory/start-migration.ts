@@ -2,14 +2,14 @@
  * Migrates the data directory of a starting server (server/migrations), and logs the progress.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { ProgressLog } from '../../base/progress-log.js';
-import { identityFormat } from '../../storage/directory/directory-files.js';
-import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
-import { migrateDirectory, olderFormatOf } from '../migrations/migrate-directory.js';
-import { whenSpace } from './full-disk.js';
+import type { Clock } from '../../base/clock.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { ProgressLog } from '../../base/progress-log.ts';
+import { identityFormat } from '../../storage/directory/directory-files.ts';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
+import { migrateDirectory, olderFormatOf } from '../migrations/migrate-directory.ts';
+import { whenSpace } from './full-disk.ts';
 
 /**
  * Migrates a locked data directory, if an older version has written it. On a full disk it waits.

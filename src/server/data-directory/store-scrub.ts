@@ -3,10 +3,10 @@
  * that it finds there leads to a repair, like damage that a read finds.
  */
 
-import type { Log } from '../../base/log.js';
-import type { GuardedStore } from '../../replica/checkpoints/guarded-store.js';
-import type { StoreScrub } from '../../storage/log/scrubber.js';
-import type { LmdbStore } from '../../storage/store/lmdb-store.js';
+import type { Log } from '../../base/log.ts';
+import type { GuardedStore } from '../../replica/checkpoints/guarded-store.ts';
+import type { StoreScrub } from '../../storage/log/scrubber.ts';
+import type { LmdbStore } from '../../storage/store/lmdb-store.ts';
 
 /** Makes the function that checks all of `engine` for damage, and reports damage to `store`, the
  * wrapper through which the server uses the engine. */

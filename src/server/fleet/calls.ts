@@ -6,14 +6,14 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { afterEvents, type Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { AbortWatch, abortReason } from '../../client/support/abort.js';
-import { decodeValue } from '../../client/support/structured.js';
-import type { ClusterMember } from '../../proto/client/member-events.js';
-import type { Message } from '../../transport/messages/envelope-codec.js';
-import type { Failure } from './handlers.js';
+import { afterEvents, type Clock } from '../../base/clock.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { AbortWatch, abortReason } from '../../client/support/abort.ts';
+import { decodeValue } from '../../client/support/structured.ts';
+import type { ClusterMember } from '../../proto/client/member-events.ts';
+import type { Message } from '../../transport/messages/envelope-codec.ts';
+import type { Failure } from './handlers.ts';
 
 /** The most calls that wait. Each takes about a kilobyte. */
 const callsMax = 32_768;

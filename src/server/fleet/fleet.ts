@@ -3,7 +3,7 @@
  * a majority. This file has only the types, which are published.
  */
 
-import type { MemberWatch, WatchMembersOptions } from '../../client/types/member-shapes.js';
+import type { MemberWatch, WatchMembersOptions } from '../../client/types/member-shapes.ts';
 
 /** Handles the broadcasts and calls of a topic. What it returns or throws is the answer to a call.
  * @param from the name of the sender */

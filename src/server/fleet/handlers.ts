@@ -6,13 +6,13 @@
  * part.
  */
 
-import { type ErrorCode, QuorateError } from '../../base/errors.js';
-import type { Meters } from '../../base/metrics/meters.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { oneLine } from '../../base/text/one-line.js';
-import { decodeValue } from '../../client/support/structured.js';
-import { bytesOf, type Message } from '../../transport/messages/envelope-codec.js';
-import type { MessageHandler } from './fleet.js';
+import { type ErrorCode, QuorateError } from '../../base/errors.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import { decodeValue } from '../../client/support/structured.ts';
+import { bytesOf, type Message } from '../../transport/messages/envelope-codec.ts';
+import type { MessageHandler } from './fleet.ts';
 
 /** The longest text of a handler's error that is sent to its caller, characters. */
 const errorLengthMax = 4096;

@@ -4,18 +4,18 @@
  * after an eviction.
  */
 
-import { isPlain } from '../../base/arguments.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { MemberEvents } from '../../client/readers/member-watch.js';
-import type { ClusterNode } from '../../cluster/wiring/cluster-node.js';
-import type { ClusterMember } from '../../proto/client/member-events.js';
-import { type Tags, whyNoTags } from '../../proto/client/tags.js';
-import { signalOption } from '../readiness.js';
-import type { ServerConfig } from '../settings/config.js';
-import { memoryBudget } from '../settings/memory-budget.js';
-import type { Fleet } from './fleet.js';
-import { Messages, type MessagesDeps } from './messages.js';
+import { isPlain } from '../../base/arguments.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { MemberEvents } from '../../client/readers/member-watch.ts';
+import type { ClusterNode } from '../../cluster/wiring/cluster-node.ts';
+import type { ClusterMember } from '../../proto/client/member-events.ts';
+import { type Tags, whyNoTags } from '../../proto/client/tags.ts';
+import { signalOption } from '../readiness.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { memoryBudget } from '../settings/memory-budget.ts';
+import type { Fleet } from './fleet.ts';
+import { Messages, type MessagesDeps } from './messages.ts';
 
 /** The parts of a server's run that its fleet uses. */
 type Run = Pick<ClusterNode, 'roster' | 'messenger' | 'setTags'>;

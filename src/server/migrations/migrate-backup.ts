@@ -5,10 +5,10 @@
 
 import * as fs from 'node:fs';
 import { crc32 } from 'node:zlib';
-import { backupFile } from '../../storage/backup/backup-format.js';
-import { olderFormatIn, preambleBytes } from '../../storage/snapshots/snapshot-format.js';
-import type { Migration, MigrationProgress } from './migration.js';
-import { migrations } from './steps.js';
+import { backupFile } from '../../storage/backup/backup-format.ts';
+import { olderFormatIn, preambleBytes } from '../../storage/snapshots/snapshot-format.ts';
+import type { Migration, MigrationProgress } from './migration.ts';
+import { migrations } from './steps.ts';
 
 /** What identifies the file from which a backup was migrated. */
 export interface OriginalBackup {

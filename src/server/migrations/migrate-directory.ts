@@ -12,26 +12,26 @@
 
 import * as fs from 'node:fs';
 import * as v from 'valibot';
-import { counter, validated } from '../../base/encoding/schemas.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { QuorateError } from '../../base/errors.js';
+import { counter, validated } from '../../base/encoding/schemas.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { QuorateError } from '../../base/errors.ts';
 import {
   type Identity,
   identityFormat,
   identityName,
   identitySchema,
-} from '../../storage/directory/directory-files.js';
+} from '../../storage/directory/directory-files.ts';
 import {
   type CheckedDirectory,
   readDurable,
   writeChecked,
-} from '../../storage/disk/checked-file.js';
-import { promised } from '../../storage/disk/disk-errors.js';
-import { storeError } from '../../storage/store/store-error.js';
-import { syncDirectory } from '../../storage/store/store-files.js';
-import { clusterNameDefault } from '../settings/settings.js';
-import type { IdentityFields, Migration, MigrationProgress } from './migration.js';
-import { migrations } from './steps.js';
+} from '../../storage/disk/checked-file.ts';
+import { promised } from '../../storage/disk/disk-errors.ts';
+import { storeError } from '../../storage/store/store-error.ts';
+import { syncDirectory } from '../../storage/store/store-files.ts';
+import { clusterNameDefault } from '../settings/settings.ts';
+import type { IdentityFields, Migration, MigrationProgress } from './migration.ts';
+import { migrations } from './steps.ts';
 
 const anyIdentity = v.looseObject({ format: counter });
 

@@ -4,11 +4,11 @@
  * authorities are enough.
  */
 
-import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
-import type { Log } from '../../base/log.js';
-import type { ReplicaApi } from '../../replica/api.js';
-import type { NetworkSecret } from '../../transport/network/network-secret.js';
-import type { SettingValues } from '../settings/settings.js';
+import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
+import type { Log } from '../../base/log.ts';
+import type { ReplicaApi } from '../../replica/api.ts';
+import type { NetworkSecret } from '../../transport/network/network-secret.ts';
+import type { SettingValues } from '../settings/settings.ts';
 
 interface Exposed extends Omit<SettingValues, 'listen'> {
   readonly host: string;

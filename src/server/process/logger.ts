@@ -7,10 +7,10 @@
 import { writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import pino from 'pino';
-import type { Log } from '../../base/log.js';
-import { printableLines } from '../../base/text/one-line.js';
-import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
-import { LogOutput } from './log-output.js';
+import type { Log } from '../../base/log.ts';
+import { printableLines } from '../../base/text/one-line.ts';
+import { handleStoreError } from '../../replica/checkpoints/guarded-store.ts';
+import { LogOutput } from './log-output.ts';
 
 /** Level and format of a log. */
 export interface LoggerOptions {

@@ -4,8 +4,8 @@
  */
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { unlessThrown } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
+import { unlessThrown } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
 
 /** File descriptors that are reserved for the server itself. In a busy cluster of five, a server
  * needs 24 for Node and the listener, 16 for log segments that are open for reading, and up to 20

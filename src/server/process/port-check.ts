@@ -7,8 +7,8 @@
  */
 
 import * as net from 'node:net';
-import { listenAt } from '../../transport/network/listen.js';
-import { listenError } from '../../transport/network/listen-error.js';
+import { listenAt } from '../../transport/network/listen.ts';
+import { listenError } from '../../transport/network/listen-error.ts';
 
 /**
  * Checks that a port is free, by listening on it for a moment.

@@ -4,10 +4,10 @@
  * read, none changes.
  */
 
-import type { Log } from '../../base/log.js';
-import { NetworkSecret } from '../../transport/network/network-secret.js';
-import type { ConfigResult, ServerConfig } from '../settings/config.js';
-import { settingName } from '../settings/settings.js';
+import type { Log } from '../../base/log.ts';
+import { NetworkSecret } from '../../transport/network/network-secret.ts';
+import type { ConfigResult, ServerConfig } from '../settings/config.ts';
+import { settingName } from '../settings/settings.ts';
 
 /** For each setting that can change without a restart, the function that applies a new value. If
  * the function throws or rejects, the old value is kept. */

@@ -4,14 +4,14 @@
  * as requested, 1 could not start or continue, 2 wrong usage.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { backgroundClock } from '../../base/node-clock.js';
-import { handOverMillisMax } from '../../cluster/membership/orderly-stop.js';
-import { parseSecret } from '../../transport/network/network-secret.js';
-import { readSecretFile } from '../../transport/network/secret-file.js';
-import { readInTime } from '../auth/watched-files.js';
-import { type StartedServer, startServer } from '../server.js';
+import { QuorateError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { backgroundClock } from '../../base/node-clock.ts';
+import { handOverMillisMax } from '../../cluster/membership/orderly-stop.ts';
+import { parseSecret } from '../../transport/network/network-secret.ts';
+import { readSecretFile } from '../../transport/network/secret-file.ts';
+import { readInTime } from '../auth/watched-files.ts';
+import { type StartedServer, startServer } from '../server.ts';
 import {
   type ConfigResult,
   type ConfigSources,
@@ -19,14 +19,14 @@ import {
   type RawConfig,
   readConfig,
   type ServerConfig,
-} from '../settings/config.js';
-import { memoryBudget } from '../settings/memory-budget.js';
-import { wantsTraces } from '../traces/trace-settings.js';
-import { limitHeapGrowth } from './heap-growth.js';
-import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
-import { type Reloadable, Reloader } from './reload.js';
-import { notifySystemd } from './systemd.js';
-import { ask, canAsk, hasTerminal } from './terminal.js';
+} from '../settings/config.ts';
+import { memoryBudget } from '../settings/memory-budget.ts';
+import { wantsTraces } from '../traces/trace-settings.ts';
+import { limitHeapGrowth } from './heap-growth.ts';
+import { createLogger, logProcessEvents, type ProcessLog } from './logger.ts';
+import { type Reloadable, Reloader } from './reload.ts';
+import { notifySystemd } from './systemd.ts';
+import { ask, canAsk, hasTerminal } from './terminal.ts';
 
 /** The time limit for closing a server after its handover, milliseconds. */
 const closeMillisMax = 3000;

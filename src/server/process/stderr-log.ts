@@ -4,8 +4,8 @@
  */
 
 import { Console } from 'node:console';
-import { type Log, type LogFields, silentLog } from '../../base/log.js';
-import { printable } from '../../base/text/one-line.js';
+import { type Log, type LogFields, silentLog } from '../../base/log.ts';
+import { printable } from '../../base/text/one-line.ts';
 
 const levels = ['error', 'warn', 'info', 'debug'] as const;
 

@@ -8,7 +8,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { readdirSync, statSync, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
-import type { Log } from '../../base/log.js';
+import type { Log } from '../../base/log.ts';
 
 /** The number of Linux's system call `sendmsg`, which Perl has no function for. */
 const sendmsgNumbers: Partial<Record<NodeJS.Architecture, number>> = {

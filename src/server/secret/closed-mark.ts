@@ -10,9 +10,9 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import * as v from 'valibot';
-import { syncDirectory } from '../../storage/store/store-files.js';
-import { stateDirectory } from '../../transport/network/account-directories.js';
-import { readSmallFile } from '../../transport/network/small-file.js';
+import { syncDirectory } from '../../storage/store/store-files.ts';
+import { stateDirectory } from '../../transport/network/account-directories.ts';
+import { readSmallFile } from '../../transport/network/small-file.ts';
 
 /** The name of the mark in a data directory. */
 export const closedMarkName = 'closed.json';

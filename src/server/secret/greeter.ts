@@ -11,10 +11,10 @@ import {
   type Greeting,
   type Greetings,
   type Neighbour,
-} from '../../transport/network/greeting.js';
-import type { OpenDirectory } from '../data-directory/data-directory.js';
-import { SecretSearch, type SecretSearchDeps, type SecretSearchOptions } from './secret-search.js';
-import { isUndecided, type ServerSecret } from './server-secret.js';
+} from '../../transport/network/greeting.ts';
+import type { OpenDirectory } from '../data-directory/data-directory.ts';
+import { SecretSearch, type SecretSearchDeps, type SecretSearchOptions } from './secret-search.ts';
+import { isUndecided, type ServerSecret } from './server-secret.ts';
 
 /** The most clusters of the same name that are reported. Anyone on the network can announce some. */
 const reportedMax = 8;

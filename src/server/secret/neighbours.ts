@@ -7,7 +7,7 @@
  * lets a server create a cluster that it would not create in silence.
  */
 
-import { canConnect, type Greeting, type Neighbour } from '../../transport/network/greeting.js';
+import { canConnect, type Greeting, type Neighbour } from '../../transport/network/greeting.ts';
 
 /** What a server knows while it looks for its secret. */
 export interface SecretView {

@@ -6,13 +6,13 @@
  */
 
 import { existsSync } from 'node:fs';
-import type { Log } from '../../base/log.js';
-import { createInsteadAdvice } from '../../cluster/discovery/cluster-discovery.js';
-import { freeSecretFile } from '../../transport/network/kept-secrets.js';
-import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
-import { readSecretFile } from '../../transport/network/secret-file.js';
-import type { Ask } from '../process/terminal.js';
-import { keysOf, type Verdict } from './neighbours.js';
+import type { Log } from '../../base/log.ts';
+import { createInsteadAdvice } from '../../cluster/discovery/cluster-discovery.ts';
+import { freeSecretFile } from '../../transport/network/kept-secrets.ts';
+import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.ts';
+import { readSecretFile } from '../../transport/network/secret-file.ts';
+import type { Ask } from '../process/terminal.ts';
+import { keysOf, type Verdict } from './neighbours.ts';
 
 /** The most steps that are logged. False announcements could give a new one each time. */
 const loggedMax = 64;

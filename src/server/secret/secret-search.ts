@@ -7,20 +7,20 @@
  * to create a second one.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import { invalidInput } from '../../base/errors.js';
-import { createInsteadAdvice, listenMillis } from '../../cluster/discovery/cluster-discovery.js';
-import type { Seeds } from '../../cluster/discovery/seeds.js';
-import { type Greeting, greetAll, type Neighbour } from '../../transport/network/greeting.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { invalidInput } from '../../base/errors.ts';
+import { createInsteadAdvice, listenMillis } from '../../cluster/discovery/cluster-discovery.ts';
+import type { Seeds } from '../../cluster/discovery/seeds.ts';
+import { type Greeting, greetAll, type Neighbour } from '../../transport/network/greeting.ts';
 import {
   type KeptSecret,
   keepSecret,
   keptSecrets,
   withKey,
-} from '../../transport/network/kept-secrets.js';
-import type { NetworkSecret } from '../../transport/network/network-secret.js';
-import { keysOf, type SecretView, type Verdict, verdictOn } from './neighbours.js';
-import { type Need, SecretRequest, type SecretRequestDeps } from './secret-request.js';
+} from '../../transport/network/kept-secrets.ts';
+import type { NetworkSecret } from '../../transport/network/network-secret.ts';
+import { keysOf, type SecretView, type Verdict, verdictOn } from './neighbours.ts';
+import { type Need, SecretRequest, type SecretRequestDeps } from './secret-request.ts';
 
 /** The pause between two rounds of greetings, milliseconds. mDNS asks twice in this time. */
 const roundMillis = 400;

@@ -10,26 +10,26 @@
  */
 
 import { resolve } from 'node:path';
-import { invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { newestConfiguration } from '../../storage/log/log-store.js';
-import { checkLog } from '../../storage/offline/log-check.js';
-import { type Greeting, greetAll } from '../../transport/network/greeting.js';
+import { invalidInput } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { newestConfiguration } from '../../storage/log/log-store.ts';
+import { checkLog } from '../../storage/offline/log-check.ts';
+import { type Greeting, greetAll } from '../../transport/network/greeting.ts';
 import {
   freeSecretFile,
   type KeptSecret,
   keepSecret,
   keptSecrets,
   withKey,
-} from '../../transport/network/kept-secrets.js';
-import { NetworkSecret, newSecret } from '../../transport/network/network-secret.js';
-import type { OpenDirectory } from '../data-directory/data-directory.js';
-import { directoryAt } from '../data-directory/directory-access.js';
-import { looksForOthers } from '../data-directory/restored-directory.js';
-import { needsSecret } from '../process/exposure.js';
-import type { ServerConfig } from '../settings/config.js';
-import { clusterNameDefault } from '../settings/settings.js';
+} from '../../transport/network/kept-secrets.ts';
+import { NetworkSecret, newSecret } from '../../transport/network/network-secret.ts';
+import type { OpenDirectory } from '../data-directory/data-directory.ts';
+import { directoryAt } from '../data-directory/directory-access.ts';
+import { looksForOthers } from '../data-directory/restored-directory.ts';
+import { needsSecret } from '../process/exposure.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import { clusterNameDefault } from '../settings/settings.ts';
 import {
   type ClosedMark,
   closedMarkName,
@@ -38,8 +38,8 @@ import {
   readMark,
   removeMark,
   writeMark,
-} from './closed-mark.js';
-import { keysOf } from './neighbours.js';
+} from './closed-mark.ts';
+import { keysOf } from './neighbours.ts';
 
 /** Chooses, keeps and records the secret of a server. */
 export class ServerSecret {

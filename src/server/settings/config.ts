@@ -8,16 +8,16 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
-import { unknownOption } from '../../base/arguments.js';
-import { hostOf, isWildcardHost, portOf } from '../../base/encoding/addresses.js';
-import { oneLine } from '../../base/text/one-line.js';
-import { fileErrorText } from '../../transport/network/file-errors.js';
-import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
-import { readSecretFile } from '../../transport/network/secret-file.js';
-import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.js';
-import { nearVariables, variableOf } from './near-variables.js';
-import { hasPeers } from './seed-sources.js';
-import { type Setting, type SettingValues, settingName, settings } from './settings.js';
+import { unknownOption } from '../../base/arguments.ts';
+import { hostOf, isWildcardHost, portOf } from '../../base/encoding/addresses.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import { fileErrorText } from '../../transport/network/file-errors.ts';
+import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.ts';
+import { readSecretFile } from '../../transport/network/secret-file.ts';
+import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.ts';
+import { nearVariables, variableOf } from './near-variables.ts';
+import { hasPeers } from './seed-sources.ts';
+import { type Setting, type SettingValues, settingName, settings } from './settings.ts';
 
 /** A checked server configuration: the settings of docs/reference/configuration.md, in camel case.
  * Times are milliseconds, and sizes are bytes. */

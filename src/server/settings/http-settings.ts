@@ -4,25 +4,25 @@
 
 import { createHash, randomInt } from 'node:crypto';
 import { createServer } from 'node:https';
-import type { Api, Backend } from '../../api/common/api.js';
-import { etcdApi } from '../../api/etcd/etcd-api.js';
-import type { StoreFile } from '../../api/etcd/etcd-context.js';
-import { etcdStorage } from '../../api/etcd/files/etcd-storage.js';
-import type { MetricsTls } from '../../api/metrics/http-front.js';
-import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.js';
-import { hostOf } from '../../base/encoding/addresses.js';
-import { invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { mebibyte } from '../../base/text/units.js';
+import type { Api, Backend } from '../../api/common/api.ts';
+import { etcdApi } from '../../api/etcd/etcd-api.ts';
+import type { StoreFile } from '../../api/etcd/etcd-context.ts';
+import { etcdStorage } from '../../api/etcd/files/etcd-storage.ts';
+import type { MetricsTls } from '../../api/metrics/http-front.ts';
+import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.ts';
+import { hostOf } from '../../base/encoding/addresses.ts';
+import { invalidInput } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { mebibyte } from '../../base/text/units.ts';
 import {
   type Certificates,
   clientPathOf,
   createTlsServer,
-} from '../../transport/port/http-access.js';
-import { readCertificates } from '../auth/certificate-files.js';
-import type { ServerConfig } from './config.js';
-import { memoryBudget } from './memory-budget.js';
+} from '../../transport/port/http-access.ts';
+import { readCertificates } from '../auth/certificate-files.ts';
+import type { ServerConfig } from './config.ts';
+import { memoryBudget } from './memory-budget.ts';
 
 /** SHA-256 of a text. The cluster and member ids that etcd's clients see are derived with it. */
 export function hashText(text: string): Uint8Array {
@@ -78,7 +78,7 @@ export async function certificatesOf(config: ServerConfig, log: Log): Promise<Ce
   const { tls, secret, certUsers: namesAreUsers } = config;
   if (config.certFile !== null || !usesTls(config)) return readCertificates(config, log);
   // The module is loaded only here, because the library that encodes certificates is large.
-  const { ownCertificates, unverifiableCertificates } = await import('../auth/own-certificates.js');
+  const { ownCertificates, unverifiableCertificates } = await import('../auth/own-certificates.ts');
   if (!tls) return unverifiableCertificates(hostNamesOf(config), nodeClock);
   if (secret === null) {
     const todo = 'omit --open, or give a file from quorate secret new with --secret-file';

@@ -9,8 +9,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
-import type { Usage } from '../../base/metrics/usage.js';
-import { mebibyte } from '../../base/text/units.js';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { mebibyte } from '../../base/text/units.ts';
 
 /** The least memory that a server should have, bytes. */
 export const memoryBytesAdvised = 512 * mebibyte;

@@ -3,8 +3,8 @@
  * are allowed, because clients, scripts and Kubernetes also use the prefix `QUORATE_`.
  */
 
-import { isTypingError } from '../../base/text/near-name.js';
-import { settingName, settings } from './settings.js';
+import { isTypingError } from '../../base/text/near-name.ts';
+import { settingName, settings } from './settings.ts';
 
 const prefix = 'QUORATE_';
 

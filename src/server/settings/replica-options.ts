@@ -3,16 +3,16 @@
  * the budget for memory becomes limits.
  */
 
-import { defaultPolicy, type MembershipPolicy } from '../../cluster/membership/planner/policy.js';
-import { raftOptionsDefault } from '../../raft/options.js';
-import { checkpointDefaults } from '../../replica/checkpoints/checkpointer.js';
-import type { ReplicaOptions } from '../../replica/replica.js';
-import { machineVersions } from '../../state/versions.js';
-import { storeCapacityBytes } from '../../storage/store/store-files.js';
-import { unshippedMillisMax } from '../backup/backups.js';
-import type { OpenDirectory } from '../data-directory/data-directory.js';
-import type { ServerConfig } from './config.js';
-import { memoryBudget } from './memory-budget.js';
+import { defaultPolicy, type MembershipPolicy } from '../../cluster/membership/planner/policy.ts';
+import { raftOptionsDefault } from '../../raft/options.ts';
+import { checkpointDefaults } from '../../replica/checkpoints/checkpointer.ts';
+import type { ReplicaOptions } from '../../replica/replica.ts';
+import { machineVersions } from '../../state/versions.ts';
+import { storeCapacityBytes } from '../../storage/store/store-files.ts';
+import { unshippedMillisMax } from '../backup/backups.ts';
+import type { OpenDirectory } from '../data-directory/data-directory.ts';
+import type { ServerConfig } from './config.ts';
+import { memoryBudget } from './memory-budget.ts';
 
 /** Raft ticks in one heartbeat interval: enough that two candidates seldom draw the same election
  * timeout. */

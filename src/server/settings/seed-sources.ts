@@ -8,11 +8,11 @@
 
 import { spawn } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
-import { formatAddress, parseAddress, parseTypedAddress } from '../../base/encoding/addresses.js';
-import { formatSize } from '../../base/text/units.js';
-import type { SeedSource } from '../../cluster/discovery/seeds.js';
-import { portDefault } from './setting-kinds.js';
-import type { SettingValues } from './settings.js';
+import { formatAddress, parseAddress, parseTypedAddress } from '../../base/encoding/addresses.ts';
+import { formatSize } from '../../base/text/units.ts';
+import type { SeedSource } from '../../cluster/discovery/seeds.ts';
+import { portDefault } from './setting-kinds.ts';
+import type { SettingValues } from './settings.ts';
 
 /** The first timeout for a name server, milliseconds, and how often each name server is asked. */
 const resolverOptions = { timeout: 2000, tries: 2 };

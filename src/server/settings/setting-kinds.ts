@@ -4,18 +4,18 @@
  */
 
 import * as v from 'valibot';
-import { addressOf } from '../../api/etcd/listed-members.js';
-import { isPlain } from '../../base/arguments.js';
-import { addressesMax } from '../../base/encoding/address-list.js';
+import { addressOf } from '../../api/etcd/listed-members.ts';
+import { isPlain } from '../../base/arguments.ts';
+import { addressesMax } from '../../base/encoding/address-list.ts';
 import {
   type Address,
   formatAddress,
   isWildcardHost,
   parseTypedAddress,
-} from '../../base/encoding/addresses.js';
-import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.js';
-import { type Tags, whyNoTags } from '../../proto/client/tags.js';
-import { listingLimits } from '../../state/commands/cluster-commands.js';
+} from '../../base/encoding/addresses.ts';
+import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.ts';
+import { type Tags, whyNoTags } from '../../proto/client/tags.ts';
+import { listingLimits } from '../../state/commands/cluster-commands.ts';
 
 /** A kind of value that a setting can have, such as a duration or a file: how it is parsed, and how
  * the help shows it. */

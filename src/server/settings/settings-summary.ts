@@ -5,12 +5,12 @@
  * Invariant: the summary has no secret and no path.
  */
 
-import { nodeClock } from '../../base/node-clock.js';
-import { readInTime } from '../auth/watched-files.js';
-import { publicKeysIn } from '../backup/backup-keys.js';
-import type { ServerConfig } from './config.js';
-import { hashText } from './http-settings.js';
-import { settingName, settings } from './settings.js';
+import { nodeClock } from '../../base/node-clock.ts';
+import { readInTime } from '../auth/watched-files.ts';
+import { publicKeysIn } from '../backup/backup-keys.ts';
+import type { ServerConfig } from './config.ts';
+import { hashText } from './http-settings.ts';
+import { settingName, settings } from './settings.ts';
 
 /** The settings for which the summary only says whether they differ from the default, without their
  * value. Paths may differ between machines, and even a hash of a digest would help to guess its

@@ -13,9 +13,9 @@ import {
   keyHistorySetting,
   recordBytesMaxDefault,
   txnOpsMax,
-} from '../../base/limits.js';
-import { formatSize, mebibyte } from '../../base/text/units.js';
-import { serverRoles } from '../../transport/messages/member-record.js';
+} from '../../base/limits.ts';
+import { formatSize, mebibyte } from '../../base/text/units.ts';
+import { serverRoles } from '../../transport/messages/member-record.ts';
 import {
   accounts,
   advertised,
@@ -42,7 +42,7 @@ import {
   urls,
   whole,
   yesOrNo,
-} from './setting-kinds.js';
+} from './setting-kinds.ts';
 
 /** The name of a cluster whose servers were given none. */
 export const clusterNameDefault = 'quorate';

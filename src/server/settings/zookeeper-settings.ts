@@ -5,17 +5,17 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { type Credentials, Principal } from '../../api/auth/authorizer.js';
-import type { Api, Backend, Page } from '../../api/common/api.js';
-import type { ClientPath } from '../../api/grpc/methods.js';
-import { needOfWord } from '../../api/zookeeper/monitoring.js';
-import { ZooKeeperFront } from '../../api/zookeeper/zookeeper-front.js';
-import type { ZooKeeperDeps } from '../../api/zookeeper/zookeeper-ports.js';
-import { portOf } from '../../base/encoding/addresses.js';
-import { readSmallFile } from '../../transport/network/small-file.js';
-import { checked } from '../auth/certificate-files.js';
-import { openFiles } from '../process/open-files.js';
-import type { ServerConfig } from './config.js';
+import { type Credentials, Principal } from '../../api/auth/authorizer.ts';
+import type { Api, Backend, Page } from '../../api/common/api.ts';
+import type { ClientPath } from '../../api/grpc/methods.ts';
+import { needOfWord } from '../../api/zookeeper/monitoring.ts';
+import { ZooKeeperFront } from '../../api/zookeeper/zookeeper-front.ts';
+import type { ZooKeeperDeps } from '../../api/zookeeper/zookeeper-ports.ts';
+import { portOf } from '../../base/encoding/addresses.ts';
+import { readSmallFile } from '../../transport/network/small-file.ts';
+import { checked } from '../auth/certificate-files.ts';
+import { openFiles } from '../process/open-files.ts';
+import type { ServerConfig } from './config.ts';
 
 /** The share of the sockets that ZooKeeper's clients may use. The rest is for other servers and
  * other clients. */

@@ -9,8 +9,8 @@
 
 import * as otel from '@opentelemetry/api';
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
-import type { Clock } from '../../base/clock.js';
-import type { MethodName, RequestTrace, Tracer } from '../../base/metrics/tracer.js';
+import type { Clock } from '../../base/clock.ts';
+import type { MethodName, RequestTrace, Tracer } from '../../base/metrics/tracer.ts';
 
 /** Most traces a second. The limit applies twice: to traces that the server begins, and to traces
  * that clients have begun. With four spans in each trace, the library's queue of 2,048 spans lasts

@@ -4,9 +4,9 @@
  * Invariant: without traces, the library is not loaded.
  */
 
-import type { Log } from '../../base/log.js';
-import type { ServerConfig } from '../settings/config.js';
-import type { Traces } from './otlp-traces.js';
+import type { Log } from '../../base/log.ts';
+import type { ServerConfig } from '../settings/config.ts';
+import type { Traces } from './otlp-traces.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -40,7 +40,7 @@ export async function tracesOf(config: ServerConfig, log: Log): Promise<Traces |
     log.warn({ protocol }, `traces are off, because they need OTLP over HTTP: ${todo}`);
     return null;
   }
-  const { startTraces } = await import('./otlp-traces.js');
+  const { startTraces } = await import('./otlp-traces.ts');
   log.info({ protocol }, 'traces are on');
   return startTraces(config, protocol, log);
 }

@@ -6,8 +6,8 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { unreachable } from '../../base/assert.js';
-import type { Index } from '../../raft/types.js';
+import { unreachable } from '../../base/assert.ts';
+import type { Index } from '../../raft/types.ts';
 import {
   type AuthChange,
   type AuthError,
@@ -18,8 +18,8 @@ import {
   type Permission,
   root,
   type User,
-} from '../commands/auth-commands.js';
-import { compareBytes } from '../commands/byte-order.js';
+} from '../commands/auth-commands.ts';
+import { compareBytes } from '../commands/byte-order.ts';
 
 type Tree<Value> = InstanceType<typeof sortedBTree.default<string, Value>>;
 

@@ -6,10 +6,10 @@
  * user.
  */
 
-import type { GroupName } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { leasesMax } from '../../base/limits.js';
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import type { GroupName } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { leasesMax } from '../../base/limits.ts';
+import { type ByteText, byteText } from '../../base/text/byte-text.ts';
 import {
   type Access,
   type AuthState,
@@ -21,16 +21,16 @@ import {
   root,
   type Space,
   type User,
-} from '../commands/auth-commands.js';
-import { toConsume } from '../commands/built-commands.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
-import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
-import type { LeaseView } from '../leases/leases.js';
-import type { Groups } from '../queues/groups.js';
-import { type RowsOf, StateRowError } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
-import type { ZnodeView } from '../zookeeper/znodes.js';
-import { AuthDraft, copyOf } from './auth-draft.js';
+} from '../commands/auth-commands.ts';
+import { toConsume } from '../commands/built-commands.ts';
+import type { ApplyMeta, Reply } from '../commands/commands.ts';
+import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.ts';
+import type { LeaseView } from '../leases/leases.ts';
+import type { Groups } from '../queues/groups.ts';
+import { type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart, Weight } from '../state-part.ts';
+import type { ZnodeView } from '../zookeeper/znodes.ts';
+import { AuthDraft, copyOf } from './auth-draft.ts';
 
 const noLogin: ErrorInfo = {
   code: 'UNAUTHENTICATED',

@@ -8,16 +8,16 @@
  * Source: docs/adr/0029.
  */
 
-import { decode, encode, record, text, u32 } from '../../base/encoding/format.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { utf8Text } from '../../base/text/byte-text.js';
-import { type AuthState, authNameBytesMax } from '../commands/auth-commands.js';
-import { type Command, operationsOf } from '../commands/commands.js';
-import type { WriteOp } from '../commands/key-commands.js';
-import { addToCounter, counterAt } from '../rows/counters.js';
-import type { Rows } from '../rows/rows.js';
-import { numberKey, table } from '../rows/tables.js';
+import { decode, encode, record, text, u32 } from '../../base/encoding/format.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import { type AuthState, authNameBytesMax } from '../commands/auth-commands.ts';
+import { type Command, operationsOf } from '../commands/commands.ts';
+import type { WriteOp } from '../commands/key-commands.ts';
+import { addToCounter, counterAt } from '../rows/counters.ts';
+import type { Rows } from '../rows/rows.ts';
+import { numberKey, table } from '../rows/tables.ts';
 
 /** The bytes that a lease and a ZooKeeper session count towards their user's limit. The size of a
  * session includes the longest possible identities. */

@@ -8,9 +8,9 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { ByteText } from '../../base/text/byte-text.js';
-import { ascending } from '../commands/byte-order.js';
-import type { KeySpan } from '../keys/key-span.js';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import { ascending } from '../commands/byte-order.ts';
+import type { KeySpan } from '../keys/key-span.ts';
 
 /** A collection of items with names and sizes, such as keys. */
 export interface Sized {

@@ -6,24 +6,24 @@
  * Without such users, nothing is counted.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { utf8Text } from '../../base/text/byte-text.js';
-import { type AuthState, type Permission, root, type User } from '../commands/auth-commands.js';
-import { type Command, operationsOf } from '../commands/commands.js';
-import type { WriteOp } from '../commands/key-commands.js';
-import { addsData } from '../commands/op-traits.js';
-import { weightOf } from '../formats.js';
-import type { Idempotency } from '../idempotency/idempotency.js';
-import { storedBytesOf } from '../keys/key-sections.js';
-import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
-import type { KeyValues } from '../keys/key-values.js';
-import { bytesOf } from '../keys/key-version.js';
-import type { Groups } from '../queues/groups.js';
-import type { Streams } from '../streams/streams.js';
-import { totalsOf, type Znode } from '../zookeeper/znode.js';
-import type { Znodes } from '../zookeeper/znodes.js';
-import type { LeaseHolders } from './lease-holders.js';
-import { type Sized, SpanTotals } from './span-totals.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import { type AuthState, type Permission, root, type User } from '../commands/auth-commands.ts';
+import { type Command, operationsOf } from '../commands/commands.ts';
+import type { WriteOp } from '../commands/key-commands.ts';
+import { addsData } from '../commands/op-traits.ts';
+import { weightOf } from '../formats.ts';
+import type { Idempotency } from '../idempotency/idempotency.ts';
+import { storedBytesOf } from '../keys/key-sections.ts';
+import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.ts';
+import type { KeyValues } from '../keys/key-values.ts';
+import { bytesOf } from '../keys/key-version.ts';
+import type { Groups } from '../queues/groups.ts';
+import type { Streams } from '../streams/streams.ts';
+import { totalsOf, type Znode } from '../zookeeper/znode.ts';
+import type { Znodes } from '../zookeeper/znodes.ts';
+import type { LeaseHolders } from './lease-holders.ts';
+import { type Sized, SpanTotals } from './span-totals.ts';
 
 /** The parts of the state machine whose data counts towards users' limits, and the users. */
 interface Parts {

@@ -8,13 +8,13 @@
  * Invariant: the time is that of the log entries. A clock that jumps can only empty a bucket.
  */
 
-import { decode, encode, record, u64 } from '../../base/encoding/format.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { utf8Text } from '../../base/text/byte-text.js';
-import { type Command, operationsOf } from '../commands/commands.js';
-import { addsKey } from '../commands/op-traits.js';
-import { table } from '../rows/tables.js';
-import type { LimitParts } from './lease-holders.js';
+import { decode, encode, record, u64 } from '../../base/encoding/format.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import { type Command, operationsOf } from '../commands/commands.ts';
+import { addsKey } from '../commands/op-traits.ts';
+import { table } from '../rows/tables.ts';
+import type { LimitParts } from './lease-holders.ts';
 
 /** The time in which a user's full leaky bucket drains. A bucket holds as many bytes as the user's
  * limit of stored bytes. */

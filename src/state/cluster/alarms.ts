@@ -4,14 +4,14 @@
  * Invariant: an alarm takes effect at its place in the log, so all servers reject the same writes.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Alarm, SetAlarm } from '../commands/cluster-commands.js';
-import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
-import type { WriteOp } from '../commands/key-commands.js';
-import { rejected } from '../commands/rejected.js';
-import { kindOf, weightOf } from '../formats.js';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Alarm, SetAlarm } from '../commands/cluster-commands.ts';
+import type { ApplyMeta, Command, Reply } from '../commands/commands.ts';
+import type { WriteOp } from '../commands/key-commands.ts';
+import { rejected } from '../commands/rejected.ts';
+import { kindOf, weightOf } from '../formats.ts';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart } from '../state-part.ts';
 
 /** The most alarms that can be raised at once: both types for each member of a large cluster. */
 const alarmsMax = 128;

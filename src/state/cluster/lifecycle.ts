@@ -7,14 +7,14 @@
  * entry makes the later one fail. So giving up loses no acknowledged write.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LogBase } from '../../raft/types.js';
-import type { GiveUp } from '../commands/cluster-commands.js';
-import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
-import type { PutOp } from '../commands/key-commands.js';
-import { rejected } from '../commands/rejected.js';
-import type { RowOf } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LogBase } from '../../raft/types.ts';
+import type { GiveUp } from '../commands/cluster-commands.ts';
+import type { ApplyMeta, Command, Reply } from '../commands/commands.ts';
+import type { PutOp } from '../commands/key-commands.ts';
+import { rejected } from '../commands/rejected.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart } from '../state-part.ts';
 
 /** The commands that store no user data, and so leave a cluster unused. Servers and idle clients
  * send these commands by themselves. Every other command, including any added later, counts as a

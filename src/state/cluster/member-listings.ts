@@ -4,11 +4,11 @@
  * came first.
  */
 
-import type { Listings, SetListings } from '../commands/cluster-commands.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
-import { rejected } from '../commands/rejected.js';
-import type { RowOf } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
+import type { Listings, SetListings } from '../commands/cluster-commands.ts';
+import type { ApplyMeta, Reply } from '../commands/commands.ts';
+import { rejected } from '../commands/rejected.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart } from '../state-part.ts';
 
 /** The part of the state machine that stores the member list for etcd's clients. */
 export class MemberListings implements StatePart<SetListings, RowOf<'listings'>> {

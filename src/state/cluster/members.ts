@@ -10,12 +10,12 @@ import type {
   LogBase,
   MemberId,
   MemberInfo,
-} from '../../raft/types.js';
-import type { ApplyMeta } from '../commands/commands.js';
-import type { RowsOf } from '../snapshots/state-rows.js';
-import { type HistoryRow, StateRowError, type Tombstone } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
-import { mayRejoin } from './may-rejoin.js';
+} from '../../raft/types.ts';
+import type { ApplyMeta } from '../commands/commands.ts';
+import type { RowsOf } from '../snapshots/state-rows.ts';
+import { type HistoryRow, StateRowError, type Tombstone } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart } from '../state-part.ts';
+import { mayRejoin } from './may-rejoin.ts';
 
 /** Most configurations in the history. The oldest are deleted first. */
 export const historyRowsMax = 256;

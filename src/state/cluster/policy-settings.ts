@@ -5,12 +5,12 @@
  * only the syntax and the total size, with the same result on every replica.
  */
 
-import { containerSetting, keyHistorySetting } from '../../base/limits.js';
-import type { PolicySetting, SetPolicy } from '../commands/cluster-commands.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
-import { rejected } from '../commands/rejected.js';
-import { type PolicyState, type RowOf, StateRowError } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
+import { containerSetting, keyHistorySetting } from '../../base/limits.ts';
+import type { PolicySetting, SetPolicy } from '../commands/cluster-commands.ts';
+import type { ApplyMeta, Reply } from '../commands/commands.ts';
+import { rejected } from '../commands/rejected.ts';
+import { type PolicyState, type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart } from '../state-part.ts';
 
 /** Most settings of a policy, whether set together or one by one. */
 export const policySettingsMax = 64;

@@ -4,8 +4,8 @@
  * behave as in etcd. Source: etcd's files `auth/store.go` and `apply/apply_auth.go`.
  */
 
-import type { KeyRange } from '../../base/data.js';
-import type { Fields, UnionOf } from '../../base/encoding/format.js';
+import type { KeyRange } from '../../base/data.ts';
+import type { Fields, UnionOf } from '../../base/encoding/format.ts';
 import {
   bytes,
   flag,
@@ -16,13 +16,13 @@ import {
   u64,
   union,
   word,
-} from '../../base/encoding/format.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { Index } from '../../raft/types.js';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
-import { compareBytes } from './byte-order.js';
+} from '../../base/encoding/format.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { Index } from '../../raft/types.ts';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { compareBytes } from './byte-order.ts';
 
 /** The name of the administrator, and of the role that may do everything. */
 export const root = 'root';

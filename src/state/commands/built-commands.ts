@@ -12,12 +12,12 @@ import type {
   KeyResult,
   PutResult,
   RangeResult,
-} from '../../base/data.js';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import { keyBytesMax } from '../../base/limits.js';
-import type { SessionTag } from '../../base/sessions/session-tag.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
+} from '../../base/data.ts';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { keyBytesMax } from '../../base/limits.ts';
+import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
 import {
   type Access,
   action,
@@ -28,8 +28,8 @@ import {
   toRead,
   toUseLease,
   toWrite,
-} from './auth-commands.js';
-import type { Command, Reply } from './commands.js';
+} from './auth-commands.ts';
+import type { Command, Reply } from './commands.ts';
 import type {
   Claim,
   DeleteRangeOp,
@@ -38,7 +38,7 @@ import type {
   RangeOp,
   TxnOp,
   WriteOp,
-} from './key-commands.js';
+} from './key-commands.ts';
 
 /** A command that belongs to a session. */
 type Tagged = Extract<Command, { readonly tag: SessionTag | null }>;

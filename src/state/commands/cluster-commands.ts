@@ -4,7 +4,7 @@
  * raised, and the ids and URLs under which members are listed.
  */
 
-import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.js';
+import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.ts';
 import {
   flag,
   list,
@@ -15,10 +15,10 @@ import {
   u32,
   u64,
   word,
-} from '../../base/encoding/format.js';
-import { commandBytesMax } from '../../base/limits.js';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
-import { sessionCaller } from './auth-commands.js';
+} from '../../base/encoding/format.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { sessionCaller } from './auth-commands.ts';
 
 /** The commands that open and close client sessions. They count as `frees`, so they are accepted
  * when space has run out: a client needs a session to delete data. The number of sessions is

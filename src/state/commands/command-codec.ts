@@ -5,19 +5,19 @@
  * a command (names, sizes of keys).
  */
 
-import { assert } from '../../base/assert.js';
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { bodyReader, encode } from '../../base/encoding/format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { commandBytesMax } from '../../base/limits.js';
-import type { SessionTag } from '../../base/sessions/session-tag.js';
-import { commandVersion, headBytes, sessionTag } from '../command-format.js';
-import { commandFormats } from '../formats.js';
-import type { AuthChange } from './auth-commands.js';
-import { type Command, operationsOf, type SharedEntry } from './commands.js';
-import type { AppendOp, KeyOp, TxnOp } from './key-commands.js';
-import { sharedAppends } from './shared-entry.js';
+import { assert } from '../../base/assert.ts';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { bodyReader, encode } from '../../base/encoding/format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import { commandVersion, headBytes, sessionTag } from '../command-format.ts';
+import { commandFormats } from '../formats.ts';
+import type { AuthChange } from './auth-commands.ts';
+import { type Command, operationsOf, type SharedEntry } from './commands.ts';
+import type { AppendOp, KeyOp, TxnOp } from './key-commands.ts';
+import { sharedAppends } from './shared-entry.ts';
 
 const writer = new ByteWriter();
 const readBody = bodyReader<Command>('op', commandFormats, 'a command');

@@ -12,12 +12,12 @@ import type {
   SameStream,
   StreamState,
   TxnResult,
-} from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { SessionTag } from '../../base/sessions/session-tag.js';
-import type { Index, Term } from '../../raft/types.js';
-import type { ZnodeCommand, ZnodeReply } from '../zookeeper/znode-commands.js';
-import type { AuthReply, ChangeAuth } from './auth-commands.js';
+} from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import type { Index, Term } from '../../raft/types.ts';
+import type { ZnodeCommand, ZnodeReply } from '../zookeeper/znode-commands.ts';
+import type { AuthReply, ChangeAuth } from './auth-commands.ts';
 import type {
   ClusterReply,
   GiveUp,
@@ -26,11 +26,11 @@ import type {
   SetListings,
   SetPolicy,
   VersionCommand,
-} from './cluster-commands.js';
-import type { GroupCommand, GroupReply } from './group-commands.js';
-import type { AppendOp, KeyCommand, KeyOp, PutEach, WriteOp } from './key-commands.js';
-import { leavesOf } from './key-commands.js';
-import type { LeaseCommand, LeaseReply } from './lease-commands.js';
+} from './cluster-commands.ts';
+import type { GroupCommand, GroupReply } from './group-commands.ts';
+import type { AppendOp, KeyCommand, KeyOp, PutEach, WriteOp } from './key-commands.ts';
+import { leavesOf } from './key-commands.ts';
+import type { LeaseCommand, LeaseReply } from './lease-commands.ts';
 
 /** Appends records to a stream. Reply: `appended`. */
 export interface Append extends AppendOp {

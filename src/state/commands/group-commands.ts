@@ -6,8 +6,8 @@
  * Source: docs/adr/0022.
  */
 
-import type { RecordRetry } from '../../base/data.js';
-import type { UnionOf } from '../../base/encoding/format.js';
+import type { RecordRetry } from '../../base/data.ts';
+import type { UnionOf } from '../../base/encoding/format.ts';
 import {
   added,
   flag,
@@ -19,9 +19,9 @@ import {
   text,
   u16,
   u64,
-} from '../../base/encoding/format.js';
-import { leasesPerCommandMax } from '../../base/limits.js';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
+} from '../../base/encoding/format.ts';
+import { leasesPerCommandMax } from '../../base/limits.ts';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
 
 /** The byte format of the name of a stream or group. The state machine enforces a lower limit. */
 const name = text(1024, 'name');

@@ -5,11 +5,11 @@
  * opaque bytes.
  */
 
-import type { KeyRange, KeyValue, SortTarget } from '../../base/data.js';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { SessionTag } from '../../base/sessions/session-tag.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
+import type { KeyRange, KeyValue, SortTarget } from '../../base/data.ts';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
 
 /** Writes one key. */
 export interface PutOp {

@@ -12,8 +12,8 @@ import {
   record,
   type UnionOf,
   u64,
-} from '../../base/encoding/format.js';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
+} from '../../base/encoding/format.ts';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
 
 /** The two times that leaders count and write into the log, milliseconds (leases.ts). */
 export const logTime = {

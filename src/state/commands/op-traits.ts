@@ -6,7 +6,7 @@
  * one would escape its user's quota.
  */
 
-import type { KeyOp } from './key-commands.js';
+import type { KeyOp } from './key-commands.ts';
 
 interface Traits {
   /**

@@ -5,12 +5,12 @@
  * Locks, elections and shards are keys, machines are streams, and so are their permissions.
  */
 
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { byteText, textBytes } from '../../base/text/byte-text.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
-import { actions, type NameRange, spaces } from './auth-commands.js';
-import { prefixEnd } from './built-commands.js';
-import { compareBytes } from './byte-order.js';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { actions, type NameRange, spaces } from './auth-commands.ts';
+import { prefixEnd } from './built-commands.ts';
+import { compareBytes } from './byte-order.ts';
 
 /** What a permission can be for. */
 export const permissionKinds = [

@@ -7,16 +7,16 @@
  * writes with bounded work and a bounded reply may share.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { bodyReader, type Format, list, record, u16 } from '../../base/encoding/format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { type CommandFormats, commandVersion, headBytes, sessionTag } from '../command-format.js';
-import { append, keyCommands } from '../keys/key-format.js';
-import { streamCommands } from '../streams/stream-format.js';
-import { isQuickRequest, znodeCommands } from '../zookeeper/znode-commands.js';
-import type { Command, SharedEntry, SharedWrite } from './commands.js';
-import type { KeyOp } from './key-commands.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { bodyReader, type Format, list, record, u16 } from '../../base/encoding/format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { type CommandFormats, commandVersion, headBytes, sessionTag } from '../command-format.ts';
+import { append, keyCommands } from '../keys/key-format.ts';
+import { streamCommands } from '../streams/stream-format.ts';
+import { isQuickRequest, znodeCommands } from '../zookeeper/znode-commands.ts';
+import type { Command, SharedEntry, SharedWrite } from './commands.ts';
+import type { KeyOp } from './key-commands.ts';
 
 /** The version of the state machine that has shared entries. */
 export const sharedEntriesVersion = 2;

@@ -17,22 +17,22 @@
  * Source: docs/adr/0017 and 0029.
  */
 
-import type { KeyResult } from '../../base/data.js';
-import { decode, encode } from '../../base/encoding/format.js';
-import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
-import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.js';
-import { type AuthState, root } from '../commands/auth-commands.js';
-import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
-import { rejected } from '../commands/rejected.js';
-import type { KeyTransactions } from '../keys/key-transaction.js';
-import { reply as replyFormat } from '../reply-format.js';
-import { addToCounter, counterAt } from '../rows/counters.js';
-import { noValue, type Rows, rowsIn } from '../rows/rows.js';
-import { StoredDeadlines } from '../rows/stored-deadlines.js';
-import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.js';
-import type { Sessions } from '../sessions/sessions.js';
-import type { StatePart, Timed, Weight } from '../state-part.js';
-import { WriteAccess } from './write-access.js';
+import type { KeyResult } from '../../base/data.ts';
+import { decode, encode } from '../../base/encoding/format.ts';
+import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.ts';
+import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.ts';
+import { type AuthState, root } from '../commands/auth-commands.ts';
+import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.ts';
+import { rejected } from '../commands/rejected.ts';
+import type { KeyTransactions } from '../keys/key-transaction.ts';
+import { reply as replyFormat } from '../reply-format.ts';
+import { addToCounter, counterAt } from '../rows/counters.ts';
+import { noValue, type Rows, rowsIn } from '../rows/rows.ts';
+import { StoredDeadlines } from '../rows/stored-deadlines.ts';
+import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.ts';
+import type { Sessions } from '../sessions/sessions.ts';
+import type { StatePart, Timed, Weight } from '../state-part.ts';
+import { WriteAccess } from './write-access.ts';
 
 /** Estimated bytes of the three rows of an idempotency key, without the key's text and its
  * reply. */

@@ -9,10 +9,10 @@
  * gets data that the own write would not have returned. Source: docs/adr/0017.
  */
 
-import { type ByteText, byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
-import { operationsOf, type WriteOnce } from '../commands/commands.js';
-import { type Rows, rowsIn } from '../rows/rows.js';
-import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.js';
+import { type ByteText, byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
+import { operationsOf, type WriteOnce } from '../commands/commands.ts';
+import { type Rows, rowsIn } from '../rows/rows.ts';
+import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.ts';
 
 /** Estimated bytes of a row, without its key's text and its value. */
 const rowCost = 50;

@@ -7,14 +7,14 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { trimBuffer } from '../../base/encoding/join-bytes.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { StateDigest } from '../snapshots/state-digest.js';
-import type { KeyChange } from './key-history.js';
-import { liveOf } from './key-index.js';
-import type { KeyReader } from './key-reader.js';
-import type { KeyValues } from './key-values.js';
-import type { KeyVersion } from './key-version.js';
+import { trimBuffer } from '../../base/encoding/join-bytes.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import type { StateDigest } from '../snapshots/state-digest.ts';
+import type { KeyChange } from './key-history.ts';
+import { liveOf } from './key-index.ts';
+import type { KeyReader } from './key-reader.ts';
+import type { KeyValues } from './key-values.ts';
+import type { KeyVersion } from './key-version.ts';
 
 /** The most memory for sorting keys by age, bytes. */
 const sortedBytesMax = 32 * 1024 * 1024;

@@ -6,11 +6,11 @@
  * Invariant: the encoder keeps no reference to a value, so values may be borrowed from the store.
  */
 
-import type { EncodedKeys } from '../../base/data.js';
-import { clientWriteBytesMax } from '../../base/limits.js';
-import { type ByteText, byteAt, textBytes } from '../../base/text/byte-text.js';
-import type { KeyFields } from '../commands/key-commands.js';
-import { type KeyVersion, noBytes } from './key-version.js';
+import type { EncodedKeys } from '../../base/data.ts';
+import { clientWriteBytesMax } from '../../base/limits.ts';
+import { type ByteText, byteAt, textBytes } from '../../base/text/byte-text.ts';
+import type { KeyFields } from '../commands/key-commands.ts';
+import { type KeyVersion, noBytes } from './key-version.ts';
 
 /** The lengths of an encoder's buffers, bytes. The first is short, because most ranges are. Each
  * further buffer is `bufferGrowth` times as long as the buffer before, up to what a client gets

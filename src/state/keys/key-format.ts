@@ -3,7 +3,7 @@
  * their results. Decoded byte fields share memory with the input.
  */
 
-import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.js';
+import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.ts';
 import {
   bytes,
   checked,
@@ -24,12 +24,12 @@ import {
   union,
   type Variants,
   word,
-} from '../../base/encoding/format.js';
-import { error } from '../../base/encoding/rejection-format.js';
-import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
-import type { SessionTag } from '../../base/sessions/session-tag.js';
-import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
-import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.js';
+} from '../../base/encoding/format.ts';
+import { error } from '../../base/encoding/rejection-format.ts';
+import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.ts';
+import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
+import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.ts';
 import type {
   AcknowledgeOp,
   AddOp,
@@ -45,9 +45,9 @@ import type {
   RangeOp,
   TxnOp,
   WriteOp,
-} from '../commands/key-commands.js';
-import { leavesOf, putsTogetherMax } from '../commands/key-commands.js';
-import { addsData } from '../commands/op-traits.js';
+} from '../commands/key-commands.ts';
+import { leavesOf, putsTogetherMax } from '../commands/key-commands.ts';
+import { addsData } from '../commands/op-traits.ts';
 
 const key = bytes(commandBytesMax, 'key');
 const value = bytes(commandBytesMax, 'value');

@@ -8,20 +8,20 @@
  * blocks may differ between replicas.
  */
 
-import { Queue } from '../../base/collections/queue.js';
-import { firstIndex } from '../../base/collections/search.js';
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
-import { RecentlyUsed } from '../rows/recently-used.js';
-import { type Rows, rowsIn } from '../rows/rows.js';
-import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.js';
-import { StateRowError } from '../snapshots/state-rows.js';
-import { liveOf, type StoredVersion } from './key-index.js';
-import type { KeyTotals } from './key-sections.js';
-import type { KeySpan } from './key-span.js';
-import { type KeyVersion, readVersion, writeVersion } from './key-version.js';
+import { Queue } from '../../base/collections/queue.ts';
+import { firstIndex } from '../../base/collections/search.ts';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { type ByteText, byteText } from '../../base/text/byte-text.ts';
+import { RecentlyUsed } from '../rows/recently-used.ts';
+import { type Rows, rowsIn } from '../rows/rows.ts';
+import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.ts';
+import { StateRowError } from '../snapshots/state-rows.ts';
+import { liveOf, type StoredVersion } from './key-index.ts';
+import type { KeyTotals } from './key-sections.ts';
+import type { KeySpan } from './key-span.ts';
+import { type KeyVersion, readVersion, writeVersion } from './key-version.ts';
 
 /** The estimated bytes that a change takes in the history, without its key and values. */
 const changeCost = 64;

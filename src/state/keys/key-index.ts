@@ -10,13 +10,13 @@
  * by a tombstone.
  */
 
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import type { RowSpan, ValueUse } from '../../base/store.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { Rows } from '../rows/rows.js';
-import { contains, overlap, shortestAbove } from '../rows/sections.js';
-import { numberKey, table, withPrefix } from '../rows/tables.js';
-import { StateRowError } from '../snapshots/state-rows.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import type { RowSpan, ValueUse } from '../../base/store.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import type { Rows } from '../rows/rows.ts';
+import { contains, overlap, shortestAbove } from '../rows/sections.ts';
+import { numberKey, table, withPrefix } from '../rows/tables.ts';
+import { StateRowError } from '../snapshots/state-rows.ts';
 import {
   deletedBy,
   KeySections,
@@ -26,9 +26,9 @@ import {
   type RangeTombstone,
   type Section,
   sizeOf,
-} from './key-sections.js';
-import type { KeySpan } from './key-span.js';
-import { bytesOf, decodeVersion, isLive, type KeyVersion, writeVersion } from './key-version.js';
+} from './key-sections.ts';
+import type { KeySpan } from './key-span.ts';
+import { bytesOf, decodeVersion, isLive, type KeyVersion, writeVersion } from './key-version.ts';
 
 /** Small rows share buffers of this size, bytes. */
 const slabBytes = 16 * 1024;

@@ -9,19 +9,19 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { KeyValue } from '../../base/data.js';
-import { lengthOf, trimBuffer } from '../../base/encoding/join-bytes.js';
-import type { ValueUse } from '../../base/store.js';
-import { type ByteText, textBytes } from '../../base/text/byte-text.js';
-import { RecentlyUsed } from '../rows/recently-used.js';
-import { overlap } from '../rows/sections.js';
-import { StateRowError } from '../snapshots/state-rows.js';
-import type { KeyChange, KeyHistory, LargeDeletion } from './key-history.js';
-import { decodedBytes } from './key-history.js';
-import { type KeyIndex, liveOf, type StoredVersion } from './key-index.js';
-import type { Section } from './key-sections.js';
-import type { KeySpan } from './key-span.js';
-import { deletionAt, isLive, type KeyVersion, nextVersion, noBytes } from './key-version.js';
+import type { KeyValue } from '../../base/data.ts';
+import { lengthOf, trimBuffer } from '../../base/encoding/join-bytes.ts';
+import type { ValueUse } from '../../base/store.ts';
+import { type ByteText, textBytes } from '../../base/text/byte-text.ts';
+import { RecentlyUsed } from '../rows/recently-used.ts';
+import { overlap } from '../rows/sections.ts';
+import { StateRowError } from '../snapshots/state-rows.ts';
+import type { KeyChange, KeyHistory, LargeDeletion } from './key-history.ts';
+import { decodedBytes } from './key-history.ts';
+import { type KeyIndex, liveOf, type StoredVersion } from './key-index.ts';
+import type { Section } from './key-sections.ts';
+import type { KeySpan } from './key-span.ts';
+import { deletionAt, isLive, type KeyVersion, nextVersion, noBytes } from './key-version.ts';
 
 /** The number of rows that a scan reads first, because many readers want only one key. Each further
  * read takes `rowsGrowth` times as many rows, up to a whole section. */

@@ -8,16 +8,16 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { RangeResult } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { counterMax, keysAnsweredMax } from '../../base/limits.js';
-import { compareBytes } from '../commands/byte-order.js';
-import type { RangeOp } from '../commands/key-commands.js';
-import { KeyEncoder } from './key-encoder.js';
-import { liveOf } from './key-index.js';
-import type { KeyReader } from './key-reader.js';
-import { isWithin, type KeySpan, spanOf } from './key-span.js';
-import { compactedAway, type KeyValues, validateHistory } from './key-values.js';
+import type { RangeResult } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { counterMax, keysAnsweredMax } from '../../base/limits.ts';
+import { compareBytes } from '../commands/byte-order.ts';
+import type { RangeOp } from '../commands/key-commands.ts';
+import { KeyEncoder } from './key-encoder.ts';
+import { liveOf } from './key-index.ts';
+import type { KeyReader } from './key-reader.ts';
+import { isWithin, type KeySpan, spanOf } from './key-span.ts';
+import { compactedAway, type KeyValues, validateHistory } from './key-values.ts';
 import {
   answerBytesOf,
   fieldOf,
@@ -25,7 +25,7 @@ import {
   isLive,
   type KeyVersion,
   noBytes,
-} from './key-version.js';
+} from './key-version.ts';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
 export function validateRevision(keys: KeyValues, revision: number): ErrorInfo | null {

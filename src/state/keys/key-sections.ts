@@ -6,14 +6,14 @@
  * Invariant: the borders of sections may differ between servers, and no result depends on them.
  */
 
-import type { Format } from '../../base/encoding/format.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { Rows } from '../rows/rows.js';
-import { type SectionOf, Sections } from '../rows/sections.js';
-import { table } from '../rows/tables.js';
-import type { KeySpan } from './key-span.js';
-import type { KeyVersion } from './key-version.js';
+import type { Format } from '../../base/encoding/format.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import type { Rows } from '../rows/rows.ts';
+import { type SectionOf, Sections } from '../rows/sections.ts';
+import { table } from '../rows/tables.ts';
+import type { KeySpan } from './key-span.ts';
+import type { KeyVersion } from './key-version.ts';
 
 /** A number of live keys, and the bytes of these keys and their values. */
 export interface KeyTotals {

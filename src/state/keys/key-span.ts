@@ -3,11 +3,11 @@
  * key is the next possible key.
  */
 
-import { firstIndex } from '../../base/collections/search.js';
-import type { KeyRange } from '../../base/data.js';
-import type { RowSpan } from '../../base/store.js';
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
-import { table, withPrefix } from '../rows/tables.js';
+import { firstIndex } from '../../base/collections/search.ts';
+import type { KeyRange } from '../../base/data.ts';
+import type { RowSpan } from '../../base/store.ts';
+import { type ByteText, byteText } from '../../base/text/byte-text.ts';
+import { table, withPrefix } from '../rows/tables.ts';
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
 export type KeySpan = RowSpan;

@@ -7,17 +7,17 @@
  * reached. A step that is repeated after a restart does no harm.
  */
 
-import type { ByteText } from '../../base/text/byte-text.js';
+import type { ByteText } from '../../base/text/byte-text.ts';
 import {
   endOf,
   type KeyChange,
   type KeyHistory,
   type LargeDeletion,
   originOf,
-} from './key-history.js';
-import type { KeyIndex } from './key-index.js';
-import { isLive, type KeyVersion } from './key-version.js';
-import type { LeaseKeys } from './lease-keys.js';
+} from './key-history.ts';
+import type { KeyIndex } from './key-index.ts';
+import { isLive, type KeyVersion } from './key-version.ts';
+import type { LeaseKeys } from './lease-keys.ts';
 
 /** The work of one step of the sweeper, counted in changes of short keys: about a millisecond. */
 const workPerStep = 512;

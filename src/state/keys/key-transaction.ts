@@ -5,20 +5,20 @@
  * acknowledge records; streams and groups check and execute these operations.
  */
 
-import { assert, unreachable } from '../../base/assert.js';
-import type { AppendOpResult, KeyRange, KeyResult } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
+import { assert, unreachable } from '../../base/assert.ts';
+import type { AppendOpResult, KeyRange, KeyResult } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { type LeaseId, leaseNotFound } from '../../base/lease-id.ts';
 import {
   commandBytesMax,
   counterMax,
   keyAnswerBytesMax,
   leasesMax,
   revisionSkippedMax,
-} from '../../base/limits.js';
-import { type ByteText, byteText, textBytes } from '../../base/text/byte-text.js';
-import { ascending, compareBytes } from '../commands/byte-order.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
+} from '../../base/limits.ts';
+import { type ByteText, byteText, textBytes } from '../../base/text/byte-text.ts';
+import { ascending, compareBytes } from '../commands/byte-order.ts';
+import type { ApplyMeta, Reply } from '../commands/commands.ts';
 import {
   type AcknowledgeOp,
   type AddOp,
@@ -32,20 +32,20 @@ import {
   type RangeOp,
   sequentialKey,
   type WriteOp,
-} from '../commands/key-commands.js';
-import { rejected, rejectedWith } from '../commands/rejected.js';
-import type { Leases } from '../leases/leases.js';
-import { floorAt, numbersBehind } from '../new-cluster.js';
-import type { Groups } from '../queues/groups.js';
-import type { StatePart } from '../state-part.js';
-import type { Streams } from '../streams/streams.js';
-import type { KeyReader } from './key-reader.js';
-import { KeyScan, validateRevision } from './key-scan.js';
-import { SpanSet, spanOf } from './key-span.js';
-import { validateKeyOp } from './key-validation.js';
-import type { KeyValues } from './key-values.js';
-import { answerBytesOf, fieldOf, type KeyVersion, noBytes } from './key-version.js';
-import { validateWork } from './key-work.js';
+} from '../commands/key-commands.ts';
+import { rejected, rejectedWith } from '../commands/rejected.ts';
+import type { Leases } from '../leases/leases.ts';
+import { floorAt, numbersBehind } from '../new-cluster.ts';
+import type { Groups } from '../queues/groups.ts';
+import type { StatePart } from '../state-part.ts';
+import type { Streams } from '../streams/streams.ts';
+import type { KeyReader } from './key-reader.ts';
+import { KeyScan, validateRevision } from './key-scan.ts';
+import { SpanSet, spanOf } from './key-span.ts';
+import { validateKeyOp } from './key-validation.ts';
+import type { KeyValues } from './key-values.ts';
+import { answerBytesOf, fieldOf, type KeyVersion, noBytes } from './key-version.ts';
+import { validateWork } from './key-work.ts';
 
 /** An operation to execute. For a transaction, it contains only the chosen branch. */
 type Step = PutStep | AddOp | DeleteRangeOp | RangeOp | AppendOp | AcknowledgeOp | TxnStep;

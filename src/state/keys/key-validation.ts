@@ -6,13 +6,13 @@
  * upper end.
  */
 
-import type { KeyRange } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { commandBytesMax, keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../base/limits.js';
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
-import type { KeyOp, TxnOp } from '../commands/key-commands.js';
-import { addsKey } from '../commands/op-traits.js';
-import { SpanSet, spanOf } from './key-span.js';
+import type { KeyRange } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { commandBytesMax, keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../base/limits.ts';
+import { type ByteText, byteText } from '../../base/text/byte-text.ts';
+import type { KeyOp, TxnOp } from '../commands/key-commands.ts';
+import { addsKey } from '../commands/op-traits.ts';
+import { SpanSet, spanOf } from './key-span.ts';
 
 /** Returns why an operation is invalid whatever the store contains, or null. */
 export function validateKeyOp(op: KeyOp): ErrorInfo | null {

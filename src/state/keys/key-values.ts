@@ -9,31 +9,31 @@
  * sweeper's progress. Source: docs/adr/0018.
  */
 
-import { assert } from '../../base/assert.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { keyHistorySetting } from '../../base/limits.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { Rows } from '../rows/rows.js';
+import { assert } from '../../base/assert.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { keyHistorySetting } from '../../base/limits.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import type { Rows } from '../rows/rows.ts';
 import {
   type RevisionGap,
   type RowOf,
   type RowsOf,
   StateRowError,
-} from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart, Weight } from '../state-part.js';
-import { KeyHistory, type LargeDeletion } from './key-history.js';
-import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
-import { KeyReader } from './key-reader.js';
+} from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart, Weight } from '../state-part.ts';
+import { KeyHistory, type LargeDeletion } from './key-history.ts';
+import { KeyIndex, liveOf, type StoredVersion } from './key-index.ts';
+import { KeyReader } from './key-reader.ts';
 import {
   type KeyTotals,
   keyKibOf,
   type MeasuredKeys,
   type RangeTombstone,
   storedBytesOf,
-} from './key-sections.js';
-import { type KeySpan, spanAround } from './key-span.js';
-import { KeySweeper } from './key-sweeper.js';
+} from './key-sections.ts';
+import { type KeySpan, spanAround } from './key-span.ts';
+import { KeySweeper } from './key-sweeper.ts';
 import {
   bytesOf,
   deletionAt,
@@ -41,8 +41,8 @@ import {
   nextVersion,
   noBytes,
   type VersionNumbers,
-} from './key-version.js';
-import { LeaseKeys } from './lease-keys.js';
+} from './key-version.ts';
+import { LeaseKeys } from './lease-keys.ts';
 
 /** The most compared keys that are cached, and their greatest length. A batch of an import has 500
  * keys. */

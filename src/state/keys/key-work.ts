@@ -5,15 +5,15 @@
  * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
  */
 
-import type { KeyRange } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { keyBytesMax, scannedKeysMax } from '../../base/limits.js';
-import { byteText } from '../../base/text/byte-text.js';
-import type { Compare, RangeOp, TxnOp } from '../commands/key-commands.js';
-import { addsKey } from '../commands/op-traits.js';
-import { keyKibOf } from './key-sections.js';
-import { spanOf } from './key-span.js';
-import type { KeyValues } from './key-values.js';
+import type { KeyRange } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { keyBytesMax, scannedKeysMax } from '../../base/limits.ts';
+import { byteText } from '../../base/text/byte-text.ts';
+import type { Compare, RangeOp, TxnOp } from '../commands/key-commands.ts';
+import { addsKey } from '../commands/op-traits.ts';
+import { keyKibOf } from './key-sections.ts';
+import { spanOf } from './key-span.ts';
+import type { KeyValues } from './key-values.ts';
 
 /** About the most keys that are read to count or delete a range. Only the keys near its two ends
  * are read; the rest is known from stored totals. */

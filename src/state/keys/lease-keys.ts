@@ -7,14 +7,14 @@
  * rows.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import { firstKeyIn, type Rows, rowsIn } from '../rows/rows.js';
-import { numberKey, table, withPrefix } from '../rows/tables.js';
-import { deletedBy, type KeySections } from './key-sections.js';
-import type { KeyVersion } from './key-version.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import { firstKeyIn, type Rows, rowsIn } from '../rows/rows.ts';
+import { numberKey, table, withPrefix } from '../rows/tables.ts';
+import { deletedBy, type KeySections } from './key-sections.ts';
+import type { KeyVersion } from './key-version.ts';
 
 /** A key of a lease. */
 export type LeasedKey = Pick<KeyVersion, 'key' | 'valueBytes'>;

@@ -7,9 +7,9 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { LeaseId } from '../../base/lease-id.js';
-import { ascending } from '../commands/byte-order.js';
-import type { RowOf } from '../snapshots/state-rows.js';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { ascending } from '../commands/byte-order.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
 
 /** One lease. The object is never modified, only replaced, so that snapshots can share it. */
 export type Lease = RowOf<'lease' | 'keyLease'>;

@@ -11,27 +11,27 @@
  * lease ends by a log entry, at the same index on every replica.
  */
 
-import { assert, unreachable } from '../../base/assert.js';
-import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
-import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { Index } from '../../raft/types.js';
-import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
-import type { LeaseCommand, LogTime } from '../commands/lease-commands.js';
-import { rejected } from '../commands/rejected.js';
-import type { SpanSet } from '../keys/key-span.js';
-import type { KeyValues } from '../keys/key-values.js';
-import type { LeasedKey } from '../keys/lease-keys.js';
-import { numbersBehind } from '../new-cluster.js';
-import { type RowsOf, StateRowError } from '../snapshots/state-rows.js';
+import { assert, unreachable } from '../../base/assert.ts';
+import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.ts';
+import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import type { Index } from '../../raft/types.ts';
+import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.ts';
+import type { LeaseCommand, LogTime } from '../commands/lease-commands.ts';
+import { rejected } from '../commands/rejected.ts';
+import type { SpanSet } from '../keys/key-span.ts';
+import type { KeyValues } from '../keys/key-values.ts';
+import type { LeasedKey } from '../keys/lease-keys.ts';
+import { numbersBehind } from '../new-cluster.ts';
+import { type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
 import {
   chained,
   type FrozenPart,
   type StatePart,
   type Timed,
   type Weight,
-} from '../state-part.js';
-import { type Lease, LeaseTable } from './lease-table.js';
+} from '../state-part.ts';
+import { type Lease, LeaseTable } from './lease-table.ts';
 
 /** Once a log entry has deleted or released this many keys, znodes and queue records, it expires no
  * further lease. The next entry expires the rest, so that the event loop can run in between. */

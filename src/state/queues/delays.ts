@@ -8,13 +8,13 @@
  * delay ends early.
  */
 
-import type { GroupName } from '../../base/data.js';
-import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.js';
-import { streamNameBytesMax } from '../../base/limits.js';
-import { byteText, textBytes } from '../../base/text/byte-text.js';
-import type { Rows } from '../rows/rows.js';
-import { numberInKey, numberKey } from '../rows/tables.js';
-import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.js';
+import type { GroupName } from '../../base/data.ts';
+import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.ts';
+import { streamNameBytesMax } from '../../base/limits.ts';
+import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import type { Rows } from '../rows/rows.ts';
+import { numberInKey, numberKey } from '../rows/tables.ts';
+import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.ts';
 
 /** The most timers that one log entry starts, and the most work that it does for expired timers. If
  * more is left, the leader logs the next advance of time at once. */

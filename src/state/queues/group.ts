@@ -8,12 +8,12 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { assert } from '../../base/assert.js';
-import type { GroupName, GroupState } from '../../base/data.js';
-import { decode, encode, u64 } from '../../base/encoding/format.js';
-import type { Rows } from '../rows/rows.js';
-import { numberInKey } from '../rows/tables.js';
-import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshots/state-rows.js';
+import { assert } from '../../base/assert.ts';
+import type { GroupName, GroupState } from '../../base/data.ts';
+import { decode, encode, u64 } from '../../base/encoding/format.ts';
+import type { Rows } from '../rows/rows.ts';
+import { numberInKey } from '../rows/tables.ts';
+import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshots/state-rows.ts';
 import {
   firstRows,
   keyOf,
@@ -21,8 +21,8 @@ import {
   type Section,
   section,
   spanOf,
-} from '../streams/stream-table.js';
-import { delayBytes } from './delays.js';
+} from '../streams/stream-table.ts';
+import { delayBytes } from './delays.ts';
 
 /** Estimated bytes: of a group on the heap, of a record that a consumer holds on the heap, and of
  * any other unacknowledged record in the disk store. */

@@ -9,30 +9,30 @@
  * Source: docs/adr/0022.
  */
 
-import type { GroupName, GroupState } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
-import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../base/limits.js';
-import type { Index } from '../../raft/types.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
-import type { Consume, GroupCommand } from '../commands/group-commands.js';
-import type { AcknowledgeOp } from '../commands/key-commands.js';
-import { rejectedWith } from '../commands/rejected.js';
-import { validateStreamName } from '../commands/stream-name.js';
-import { type HeldRecord, type RowsOf, StateRowError } from '../snapshots/state-rows.js';
+import type { GroupName, GroupState } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { type LeaseId, leaseNotFound } from '../../base/lease-id.ts';
+import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../base/limits.ts';
+import type { Index } from '../../raft/types.ts';
+import type { ApplyMeta, Reply } from '../commands/commands.ts';
+import type { Consume, GroupCommand } from '../commands/group-commands.ts';
+import type { AcknowledgeOp } from '../commands/key-commands.ts';
+import { rejectedWith } from '../commands/rejected.ts';
+import { validateStreamName } from '../commands/stream-name.ts';
+import { type HeldRecord, type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
 import {
   chained,
   type FrozenPart,
   type StatePart,
   type Timed,
   type Weight,
-} from '../state-part.js';
-import type { Hold } from '../streams/stream-holds.js';
-import type { StreamTable } from '../streams/stream-table.js';
-import { type Delay, Delays, type EndDelay } from './delays.js';
-import { Group, type StreamEnds } from './group.js';
-import { Holders } from './holders.js';
-import { StreamGroups } from './stream-groups.js';
+} from '../state-part.ts';
+import type { Hold } from '../streams/stream-holds.ts';
+import type { StreamTable } from '../streams/stream-table.ts';
+import { type Delay, Delays, type EndDelay } from './delays.ts';
+import { Group, type StreamEnds } from './group.ts';
+import { Holders } from './holders.ts';
+import { StreamGroups } from './stream-groups.ts';
 
 /** The most records that one `consume` command examines, including delayed and trimmed records that
  * it skips: some milliseconds of work. */

@@ -8,11 +8,11 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { GroupName } from '../../base/data.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { heldByLeaseMax, heldRecordsMax } from '../../base/limits.js';
-import type { RowOf } from '../snapshots/state-rows.js';
-import type { Group } from './group.js';
+import type { GroupName } from '../../base/data.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { heldByLeaseMax, heldRecordsMax } from '../../base/limits.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
+import type { Group } from './group.ts';
 
 /** Estimated heap bytes of a lease that holds records, and of the remembered name of a deleted
  * group. */

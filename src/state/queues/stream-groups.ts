@@ -6,9 +6,9 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { ascending } from '../commands/byte-order.js';
-import type { Hold } from '../streams/stream-holds.js';
-import type { Group } from './group.js';
+import { ascending } from '../commands/byte-order.ts';
+import type { Hold } from '../streams/stream-holds.ts';
+import type { Group } from './group.ts';
 
 function byProgress(a: Hold, b: Hold): number {
   return a.firstOpenSeq - b.firstOpenSeq || ascending(a.group, b.group);

@@ -2,9 +2,9 @@
  * Rows whose value is one whole number. A missing row counts as 0.
  */
 
-import { decode, encode, u64 } from '../../base/encoding/format.js';
-import type { RowReader } from '../../base/store.js';
-import type { Rows } from './rows.js';
+import { decode, encode, u64 } from '../../base/encoding/format.ts';
+import type { RowReader } from '../../base/store.ts';
+import type { Rows } from './rows.ts';
 
 /** Reads the counter that is stored under `key`; 0 if the row is missing. */
 export function counterAt(rows: RowReader, key: string): number {

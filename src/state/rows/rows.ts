@@ -8,7 +8,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { assert } from '../../base/assert.js';
+import { assert } from '../../base/assert.ts';
 import type {
   ReadableStore,
   RowChanges,
@@ -17,8 +17,8 @@ import type {
   Scan,
   StoreView,
   TakeRow,
-} from '../../base/store.js';
-import { ascending } from '../commands/byte-order.js';
+} from '../../base/store.ts';
+import { ascending } from '../commands/byte-order.ts';
 
 /** The new values of changed rows, sorted by key. A null value marks a deleted row. */
 type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null>>;

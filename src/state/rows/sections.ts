@@ -8,12 +8,12 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { decode, encode, type Format } from '../../base/encoding/format.js';
-import type { RowSpan } from '../../base/store.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import { ascending } from '../commands/byte-order.js';
-import { type Rows, rowsIn } from './rows.js';
-import { withPrefix } from './tables.js';
+import { decode, encode, type Format } from '../../base/encoding/format.ts';
+import type { RowSpan } from '../../base/store.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import { ascending } from '../commands/byte-order.ts';
+import { type Rows, rowsIn } from './rows.ts';
+import { withPrefix } from './tables.ts';
 
 /** Estimated heap bytes of one section (a summary of adjacent rows), without its first key. */
 const sectionCost = 200;

@@ -10,11 +10,11 @@
  * checkpoint changes a bounded number of rows.
  */
 
-import { decode, encode, u64 } from '../../base/encoding/format.js';
-import type { RowSpan } from '../../base/store.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import { firstKeyIn, type Rows, rowsIn } from './rows.js';
-import { numberInKey, numberKey, withPrefix } from './tables.js';
+import { decode, encode, u64 } from '../../base/encoding/format.ts';
+import type { RowSpan } from '../../base/store.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import { firstKeyIn, type Rows, rowsIn } from './rows.ts';
+import { numberInKey, numberKey, withPrefix } from './tables.ts';
 
 /** The most deadlines that one time checkpoint (a log entry that advances time) starts, and the
  * most that it ends. That takes about 20 ms. If more are due, the next checkpoint follows at

@@ -3,13 +3,13 @@
  * checks such runs when a snapshot is restored.
  */
 
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.js';
-import type { RowReader, RowSpan, TakeRow } from '../../base/store.js';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
-import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
-import type { Rows } from './rows.js';
-import { allTables, replicatedTables } from './tables.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.ts';
+import type { RowReader, RowSpan, TakeRow } from '../../base/store.ts';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { FreezeScope, FrozenPart, StatePart } from '../state-part.ts';
+import type { Rows } from './rows.ts';
+import { allTables, replicatedTables } from './tables.ts';
 
 /** The most bytes in a run (consecutive rows packed together). Only a single long row exceeds
  * this. */

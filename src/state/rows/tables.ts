@@ -3,7 +3,7 @@
  * machine that owns a table describes the rest of the key, and the value.
  */
 
-import type { RowSpan } from '../../base/store.js';
+import type { RowSpan } from '../../base/store.ts';
 
 /** The tables of the disk store. Each table is the rows whose keys begin with its letter. */
 export const table = {

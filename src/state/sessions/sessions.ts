@@ -9,21 +9,21 @@
  * displace all others.
  */
 
-import { assert } from '../../base/assert.js';
-import type { KeyResult, KeyValue } from '../../base/data.js';
-import { decode, encode } from '../../base/encoding/format.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { SessionTag } from '../../base/sessions/session-tag.js';
-import type { Index } from '../../raft/types.js';
-import type { Caller, SessionCaller } from '../commands/auth-commands.js';
-import type { SessionCommand } from '../commands/cluster-commands.js';
-import type { ApplyMeta, Reply } from '../commands/commands.js';
-import { messageCharsMax } from '../commands/rejected.js';
-import { reply as replyFormat } from '../reply-format.js';
-import type { Rows } from '../rows/rows.js';
-import { numberKey, table } from '../rows/tables.js';
-import { type RowsOf, StateRowError } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart } from '../state-part.js';
+import { assert } from '../../base/assert.ts';
+import type { KeyResult, KeyValue } from '../../base/data.ts';
+import { decode, encode } from '../../base/encoding/format.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import type { Index } from '../../raft/types.ts';
+import type { Caller, SessionCaller } from '../commands/auth-commands.ts';
+import type { SessionCommand } from '../commands/cluster-commands.ts';
+import type { ApplyMeta, Reply } from '../commands/commands.ts';
+import { messageCharsMax } from '../commands/rejected.ts';
+import { reply as replyFormat } from '../reply-format.ts';
+import type { Rows } from '../rows/rows.ts';
+import { numberKey, table } from '../rows/tables.ts';
+import { type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart } from '../state-part.ts';
 
 /** The most client sessions. Opening another closes the least recently used session. */
 export const sessionsMax = 10_000;

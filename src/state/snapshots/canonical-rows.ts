@@ -6,8 +6,8 @@
  * Invariant: machines that applied the same entries give the same rows here, whatever their pasts.
  */
 
-import type { PutReply, Reply } from '../commands/commands.js';
-import type { StateRow } from './state-rows.js';
+import type { PutReply, Reply } from '../commands/commands.ts';
+import type { StateRow } from './state-rows.ts';
 
 /** Yields `rows` with the messages of stored errors removed. The result can be iterated only
  * once. */

@@ -5,12 +5,12 @@
  * kind is never skipped.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { type Format, union, type Variants } from '../../base/encoding/format.js';
-import { frameBytesMax } from '../../base/limits.js';
-import { rowFormats } from '../formats.js';
-import type { StateRow } from './state-rows.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { type Format, union, type Variants } from '../../base/encoding/format.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import { rowFormats } from '../formats.ts';
+import type { StateRow } from './state-rows.ts';
 
 /** A chunk of a snapshot ends once it has this many bytes. Its last row may go beyond the limit. */
 const chunkBytes = 64 * 1024;

@@ -5,7 +5,7 @@
  * snapshot's header, not in a row.
  */
 
-import type { UnionOf, ValueOf } from '../../base/encoding/format.js';
+import type { UnionOf, ValueOf } from '../../base/encoding/format.ts';
 import {
   bytes,
   flag,
@@ -19,24 +19,24 @@ import {
   u16,
   u64,
   u64OrNull,
-} from '../../base/encoding/format.js';
-import { frameBytesMax, streamNameBytesMax } from '../../base/limits.js';
-import type { LogBase } from '../../raft/types.js';
-import type { RowTable } from '../command-format.js';
-import type { Limits } from '../commands/auth-commands.js';
+} from '../../base/encoding/format.ts';
+import { frameBytesMax, streamNameBytesMax } from '../../base/limits.ts';
+import type { LogBase } from '../../raft/types.ts';
+import type { RowTable } from '../command-format.ts';
+import type { Limits } from '../commands/auth-commands.ts';
 import {
   authName,
   passwordHash,
   permission,
   sessionCaller,
   tokenKey,
-} from '../commands/auth-commands.js';
-import { alarm, listings, policySettings } from '../commands/cluster-commands.js';
-import { groupName } from '../commands/group-commands.js';
-import { logTime } from '../commands/lease-commands.js';
-import { reply } from '../reply-format.js';
-import { retention, streamView } from '../streams/stream-format.js';
-import { znodeRows } from '../zookeeper/znode-rows.js';
+} from '../commands/auth-commands.ts';
+import { alarm, listings, policySettings } from '../commands/cluster-commands.ts';
+import { groupName } from '../commands/group-commands.ts';
+import { logTime } from '../commands/lease-commands.ts';
+import { reply } from '../reply-format.ts';
+import { retention, streamView } from '../streams/stream-format.ts';
+import { znodeRows } from '../zookeeper/znode-rows.ts';
 
 /** The most views (ranges of a stream's records) in one snapshot row. */
 export const streamPartMax = 1024;

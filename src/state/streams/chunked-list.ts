@@ -7,11 +7,11 @@
  * only on the calls that change the list, so they are equal on all replicas.
  */
 
-import { assert } from '../../base/assert.js';
-import { decode, encode, numbers } from '../../base/encoding/format.js';
-import type { RowReader } from '../../base/store.js';
-import { type ListState, StateRowError } from '../snapshots/state-rows.js';
-import { keyOf, type Section, type StreamTable, spanOf } from './stream-table.js';
+import { assert } from '../../base/assert.ts';
+import { decode, encode, numbers } from '../../base/encoding/format.ts';
+import type { RowReader } from '../../base/store.ts';
+import { type ListState, StateRowError } from '../snapshots/state-rows.ts';
+import { keyOf, type Section, type StreamTable, spanOf } from './stream-table.ts';
 
 /** The number of items in a stored chunk, and so the most in the in-memory tail. It is small,
  * because every checkpoint encodes the tails of all streams. */

@@ -6,12 +6,12 @@
  * Invariant: each deletion of a stream that ever had a record is listed, or covered by `forgotten`.
  */
 
-import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.js';
-import { streamNameBytesMax } from '../../base/limits.js';
-import type { Index } from '../../raft/types.js';
-import type { Rows } from '../rows/rows.js';
-import type { RowOf } from '../snapshots/state-rows.js';
-import { firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
+import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.ts';
+import { streamNameBytesMax } from '../../base/limits.ts';
+import type { Index } from '../../raft/types.ts';
+import type { Rows } from '../rows/rows.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
+import { firstRows, keyOf, section, shared, spanOf } from './stream-table.ts';
 
 /** The most deletions of streams that are listed: at most 3 MB in the disk store. */
 export const deletionsMax = 10_000;

@@ -9,13 +9,13 @@
  * the first kept record. Without kept records there is no run.
  */
 
-import { assert } from '../../base/assert.js';
-import { batchRecordsMax } from '../../base/limits.js';
-import type { Index } from '../../raft/types.js';
-import type { RecordPosition } from '../commands/commands.js';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
-import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
-import { section } from './stream-table.js';
+import { assert } from '../../base/assert.ts';
+import { batchRecordsMax } from '../../base/limits.ts';
+import type { Index } from '../../raft/types.ts';
+import type { RecordPosition } from '../commands/commands.ts';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import { ChunkedList, type StreamRowsAt } from './chunked-list.ts';
+import { section } from './stream-table.ts';
 
 /** The columns of a run (consecutive log entries with equally many records): its first sequence
  * number, its first log index, and its extent. */

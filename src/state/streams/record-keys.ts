@@ -7,13 +7,13 @@
  * every query names the first retained record.
  */
 
-import { decode, encode, record, u16, u64 } from '../../base/encoding/format.js';
-import { byteText, textBytes } from '../../base/text/byte-text.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { RecordPosition } from '../commands/commands.js';
-import { numberInKey, numberKey } from '../rows/tables.js';
-import type { StreamRowsAt } from './chunked-list.js';
-import { firstRows, keyOf, prefixOf, section } from './stream-table.js';
+import { decode, encode, record, u16, u64 } from '../../base/encoding/format.ts';
+import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { RecordPosition } from '../commands/commands.ts';
+import { numberInKey, numberKey } from '../rows/tables.ts';
+import type { StreamRowsAt } from './chunked-list.ts';
+import { firstRows, keyOf, prefixOf, section } from './stream-table.ts';
 
 /** Estimated bytes of the two index rows of an append with a key, without the key itself. */
 const rowsCost = 100;

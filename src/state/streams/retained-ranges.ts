@@ -4,8 +4,8 @@
  * empty range stays empty: trimmed records never return, and new ones come after all ranges.
  */
 
-import type { Index } from '../../raft/types.js';
-import type { Stream } from './stream.js';
+import type { Index } from '../../raft/types.ts';
+import type { Stream } from './stream.ts';
 
 /** The log entries `first` … `last`. */
 export interface EntryRange {

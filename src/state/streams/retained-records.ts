@@ -7,11 +7,11 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { firstIndex } from '../../base/collections/search.js';
-import type { Index } from '../../raft/types.js';
-import type { EntryRange } from './retained-ranges.js';
-import { entryOverheadBytes, type Stream } from './stream.js';
-import type { Streams } from './streams.js';
+import { firstIndex } from '../../base/collections/search.ts';
+import type { Index } from '../../raft/types.ts';
+import type { EntryRange } from './retained-ranges.ts';
+import { entryOverheadBytes, type Stream } from './stream.ts';
+import type { Streams } from './streams.ts';
 
 /** Lookups in the indexes of streams between two pauses: about a millisecond, and some more if
  * they need rows of the store. */

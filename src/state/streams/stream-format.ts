@@ -2,7 +2,7 @@
  * The byte formats of the commands about streams, and of their replies.
  */
 
-import type { Retention, StreamState, StreamView } from '../../base/data.js';
+import type { Retention, StreamState, StreamView } from '../../base/data.ts';
 import {
   added,
   flag,
@@ -16,9 +16,9 @@ import {
   u64OrNull,
   union,
   type Variants,
-} from '../../base/encoding/format.js';
-import { commandBytesMax, streamViewsReported } from '../../base/limits.js';
-import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
+} from '../../base/encoding/format.ts';
+import { commandBytesMax, streamViewsReported } from '../../base/limits.ts';
+import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
 import type {
   Append,
   ChangeStream,
@@ -26,8 +26,8 @@ import type {
   StreamChange,
   StreamCommand,
   StreamReply,
-} from '../commands/commands.js';
-import { append } from '../keys/key-format.js';
+} from '../commands/commands.ts';
+import { append } from '../keys/key-format.ts';
 
 const streamName = text(commandBytesMax, 'stream');
 const asked = optional(u64);

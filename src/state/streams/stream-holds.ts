@@ -6,9 +6,9 @@
  * record that a group has not acknowledged.
  */
 
-import type { GroupName } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { Stream } from './stream.js';
+import type { GroupName } from '../../base/data.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { Stream } from './stream.ts';
 
 /** A consumer group, and the first record that it has not acknowledged. */
 export interface Hold extends GroupName {

@@ -5,22 +5,22 @@
  * 1, open and empty.
  */
 
-import { unreachable } from '../../base/assert.js';
-import type { Retention } from '../../base/data.js';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import type { ErrorInfo } from '../../base/errors.js';
+import { unreachable } from '../../base/assert.ts';
+import type { Retention } from '../../base/data.ts';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
 import {
   batchRecordsMax,
   commandBytesMax,
   leaseTtlMillisMax,
   recordKeyBytesMax,
-} from '../../base/limits.js';
-import { utf8Length } from '../../base/text/utf8.js';
-import type { Index } from '../../raft/types.js';
-import type { StreamChange } from '../commands/commands.js';
-import type { AppendConditions, AppendOp } from '../commands/key-commands.js';
-import type { Stream } from './stream.js';
-import { streamViewsMax } from './stream-views.js';
+} from '../../base/limits.ts';
+import { utf8Length } from '../../base/text/utf8.ts';
+import type { Index } from '../../raft/types.ts';
+import type { StreamChange } from '../commands/commands.ts';
+import type { AppendConditions, AppendOp } from '../commands/key-commands.ts';
+import type { Stream } from './stream.ts';
+import { streamViewsMax } from './stream-views.ts';
 
 /** The error for more records than one entry may have. */
 export const tooManyRecords: ErrorInfo = {

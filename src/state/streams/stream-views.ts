@@ -4,9 +4,9 @@
  * except the newest; their numbers are not reused.
  */
 
-import type { StreamView } from '../../base/data.js';
-import { streamViewsReported } from '../../base/limits.js';
-import { type RowOf, StateRowError, streamPartMax } from '../snapshots/state-rows.js';
+import type { StreamView } from '../../base/data.ts';
+import { streamViewsReported } from '../../base/limits.ts';
+import { type RowOf, StateRowError, streamPartMax } from '../snapshots/state-rows.ts';
 
 /** The most views (ranges of records) that a stream keeps. Opening another view is rejected until
  * the oldest views are trimmed. */

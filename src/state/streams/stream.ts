@@ -8,17 +8,17 @@
  * retention, depends on the log alone, so all replicas keep the same records.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Retention, StreamState } from '../../base/data.js';
-import type { Index } from '../../raft/types.js';
-import type { ApplyMeta, RecordPosition } from '../commands/commands.js';
-import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshots/state-rows.js';
-import type { StreamRowsAt } from './chunked-list.js';
-import { OffsetIndex } from './offset-index.js';
-import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.js';
-import { section, spanOf } from './stream-table.js';
-import { StreamViews } from './stream-views.js';
-import { type Interval, TimeIndex } from './time-index.js';
+import { assert } from '../../base/assert.ts';
+import type { Retention, StreamState } from '../../base/data.ts';
+import type { Index } from '../../raft/types.ts';
+import type { ApplyMeta, RecordPosition } from '../commands/commands.ts';
+import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshots/state-rows.ts';
+import type { StreamRowsAt } from './chunked-list.ts';
+import { OffsetIndex } from './offset-index.ts';
+import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.ts';
+import { section, spanOf } from './stream-table.ts';
+import { StreamViews } from './stream-views.ts';
+import { type Interval, TimeIndex } from './time-index.ts';
 
 const unlimited: Retention = { recordsMax: null, bytesMax: null, ageMillisMax: null };
 

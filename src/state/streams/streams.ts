@@ -7,13 +7,13 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { assert, unreachable } from '../../base/assert.js';
-import type { AppendOpResult, StreamState } from '../../base/data.js';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { batchRecordsMax, counterMax } from '../../base/limits.js';
-import type { Index, LogBase } from '../../raft/types.js';
-import { ascending } from '../commands/byte-order.js';
+import { assert, unreachable } from '../../base/assert.ts';
+import type { AppendOpResult, StreamState } from '../../base/data.ts';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
+import { batchRecordsMax, counterMax } from '../../base/limits.ts';
+import type { Index, LogBase } from '../../raft/types.ts';
+import { ascending } from '../commands/byte-order.ts';
 import type {
   Append,
   ApplyMeta,
@@ -23,23 +23,23 @@ import type {
   Reply,
   StreamChange,
   StreamCommand,
-} from '../commands/commands.js';
-import type { AppendOp, Claim } from '../commands/key-commands.js';
-import { rejected, rejectedWith } from '../commands/rejected.js';
-import { validateStreamName } from '../commands/stream-name.js';
-import { type Delays, delayBytes } from '../queues/delays.js';
-import { type RowOf, type RowsOf, StateRowError } from '../snapshots/state-rows.js';
+} from '../commands/commands.ts';
+import type { AppendOp, Claim } from '../commands/key-commands.ts';
+import { rejected, rejectedWith } from '../commands/rejected.ts';
+import { validateStreamName } from '../commands/stream-name.ts';
+import { type Delays, delayBytes } from '../queues/delays.ts';
+import { type RowOf, type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
 import {
   chained,
   type FrozenPart,
   type StatePart,
   type Timed,
   type Weight,
-} from '../state-part.js';
-import { DeletedStreams } from './deleted-streams.js';
-import { Stream } from './stream.js';
-import { type Hold, type HoldParts, StreamHolds } from './stream-holds.js';
-import type { StreamTable } from './stream-table.js';
+} from '../state-part.ts';
+import { DeletedStreams } from './deleted-streams.ts';
+import { Stream } from './stream.ts';
+import { type Hold, type HoldParts, StreamHolds } from './stream-holds.ts';
+import type { StreamTable } from './stream-table.ts';
 import {
   tooManyRecords,
   validateAppend,
@@ -47,8 +47,8 @@ import {
   validateLastOfKey,
   validateRecords,
   validateSameStream,
-} from './stream-validation.js';
-import { TimeCheckpoints } from './time-checkpoints.js';
+} from './stream-validation.ts';
+import { TimeCheckpoints } from './time-checkpoints.ts';
 
 /** The most record positions that one call of `locate` returns: about half a megabyte of
  * objects. */

@@ -8,9 +8,9 @@
  * too low, but never too high, even if clocks were wrong (docs/adr/0020).
  */
 
-import { firstIndex } from '../../base/collections/search.js';
-import type { Index } from '../../raft/types.js';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
+import { firstIndex } from '../../base/collections/search.ts';
+import type { Index } from '../../raft/types.ts';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
 
 /** Old time checkpoints are thinned out until their distance is up to 1/128 of their age. So an age
  * limit may delete a record later by that fraction. */

@@ -12,9 +12,9 @@
  * or before the first kept record.
  */
 
-import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
-import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
-import { section } from './stream-table.js';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import { ChunkedList, type StreamRowsAt } from './chunked-list.ts';
+import { section } from './stream-table.ts';
 
 /** The longest time that one interval of the time index covers. An entry that is this much later
  * than the interval's first entry begins the next interval. */

@@ -4,7 +4,7 @@
  * "ZooKeeper access control using ACLs".
  */
 
-import type { AclEntry, Identity } from './znode-commands.js';
+import type { AclEntry, Identity } from './znode-commands.ts';
 
 /** The bits of `AclEntry.permissions`. */
 export const permission = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const;

@@ -4,10 +4,10 @@
  * or an event. Only hard limits reject writes. Source: ZooKeeper Quota's Guide; StatsTrack.java.
  */
 
-import { byteText, textBytes } from '../../base/text/byte-text.js';
-import type { Znode } from './znode.js';
-import { limitsName, quotaDepthMax, quotaPath, quotaTopOf, statsName } from './znode-path.js';
-import type { ZnodeTree } from './znode-tree.js';
+import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import type { Znode } from './znode.ts';
+import { limitsName, quotaDepthMax, quotaPath, quotaTopOf, statsName } from './znode-path.ts';
+import type { ZnodeTree } from './znode-tree.ts';
 
 /** The part of the znode tree that is needed to look up a quota. */
 type QuotaTree = Pick<ZnodeTree, 'find'>;

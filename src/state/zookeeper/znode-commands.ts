@@ -3,7 +3,7 @@
  * codes. Source: zookeeper.jute and KeeperException.java of Apache ZooKeeper 3.8.
  */
 
-import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.js';
+import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.ts';
 import {
   bytes,
   flag,
@@ -17,12 +17,12 @@ import {
   u32,
   u64,
   union,
-} from '../../base/encoding/format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { commandBytesMax, txnOpsMax } from '../../base/limits.js';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
-import { caller } from '../commands/auth-commands.js';
-import { quotaPath } from './znode-path.js';
+} from '../../base/encoding/format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { commandBytesMax, txnOpsMax } from '../../base/limits.ts';
+import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { caller } from '../commands/auth-commands.ts';
+import { quotaPath } from './znode-path.ts';
 
 /** ZooKeeper's error codes, as its clients get them. */
 export const zkError = {

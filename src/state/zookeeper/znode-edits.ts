@@ -4,18 +4,18 @@
  * Invariant: a new node gets the ACL of its parent, so the node is as well protected as its parent.
  */
 
-import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
-import { allows, permission } from './acl.js';
-import type { Znode } from './znode.js';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import { allows, permission } from './acl.ts';
+import type { Znode } from './znode.ts';
 import {
   createMode,
   type ZkError,
   type ZnodeEdit,
   type ZnodeOp,
   zkError,
-} from './znode-commands.js';
-import { applyOp, type WriteContext } from './znode-ops.js';
-import { fixedPaths, isValidPath, parentOf } from './znode-path.js';
+} from './znode-commands.ts';
+import { applyOp, type WriteContext } from './znode-ops.ts';
+import { fixedPaths, isValidPath, parentOf } from './znode-path.ts';
 
 /** The most missing ancestors that one edit creates. Each ancestor takes as much space as its
  * path. */

@@ -5,18 +5,18 @@
  * StateRowError.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
-import { containerSetting } from '../../base/limits.js';
-import { utf8Text } from '../../base/text/byte-text.js';
-import { oneLine } from '../../base/text/one-line.js';
-import { type Rows, rowsIn } from '../rows/rows.js';
-import { StateRowError } from '../snapshots/state-rows.js';
-import { isQuotaTooDeep, measureUsage } from './quotas.js';
-import { aclOf, deeperSpan, newZnode, pathOf, type Znode, type ZnodeFields } from './znode.js';
-import type { AclEntry } from './znode-commands.js';
-import { fixedPaths, isValidPath, parentOf, quotaPath } from './znode-path.js';
-import { ZnodeTree } from './znode-tree.js';
-import type { Znodes } from './znodes.js';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { containerSetting } from '../../base/limits.ts';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import { type Rows, rowsIn } from '../rows/rows.ts';
+import { StateRowError } from '../snapshots/state-rows.ts';
+import { isQuotaTooDeep, measureUsage } from './quotas.ts';
+import { aclOf, deeperSpan, newZnode, pathOf, type Znode, type ZnodeFields } from './znode.ts';
+import type { AclEntry } from './znode-commands.ts';
+import { fixedPaths, isValidPath, parentOf, quotaPath } from './znode-path.ts';
+import { ZnodeTree } from './znode-tree.ts';
+import type { Znodes } from './znodes.ts';
 
 /** A znode as it was exported from ZooKeeper, with its data, ACL and stat. */
 export interface ImportedZnode extends Readonly<ZnodeFields> {

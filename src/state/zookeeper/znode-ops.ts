@@ -7,13 +7,13 @@
  * is not ephemeral and knows the number of its children.
  */
 
-import { assert, unreachable } from '../../base/assert.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { type Need, named, toRead, toWrite } from '../commands/auth-commands.js';
-import { prefixed } from '../commands/built-commands.js';
-import { allows, permission, storedAcl } from './acl.js';
-import { countUsage, exceedsQuota, isQuotaTooDeep, measureUsage } from './quotas.js';
-import { aclOf, changed, loadOf, newZnode, type Znode } from './znode.js';
+import { assert, unreachable } from '../../base/assert.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { type Need, named, toRead, toWrite } from '../commands/auth-commands.ts';
+import { prefixed } from '../commands/built-commands.ts';
+import { allows, permission, storedAcl } from './acl.ts';
+import { countUsage, exceedsQuota, isQuotaTooDeep, measureUsage } from './quotas.ts';
+import { aclOf, changed, loadOf, newZnode, type Znode } from './znode.ts';
 import {
   addsData,
   type CreateZnode,
@@ -22,7 +22,7 @@ import {
   type ZkError,
   type ZnodeOp,
   zkError,
-} from './znode-commands.js';
+} from './znode-commands.ts';
 import {
   fixedPaths,
   isValidPath,
@@ -30,8 +30,8 @@ import {
   quotaTopOf,
   sequenceSuffix,
   statsName,
-} from './znode-path.js';
-import type { ZnodeTree } from './znode-tree.js';
+} from './znode-path.ts';
+import type { ZnodeTree } from './znode-tree.ts';
 
 /** ZooKeeper's longest time to live, milliseconds. */
 export const ttlMillisMax = 2 ** 40 - 1;

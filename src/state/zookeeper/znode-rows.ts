@@ -11,12 +11,12 @@ import {
   type UnionOf,
   u32,
   u64,
-} from '../../base/encoding/format.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { commandBytesMax } from '../../base/limits.js';
-import type { RowTable } from '../command-format.js';
-import { type Caller, caller } from '../commands/auth-commands.js';
-import { blob, type Identity, identities } from './znode-commands.js';
+} from '../../base/encoding/format.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import type { RowTable } from '../command-format.ts';
+import { type Caller, caller } from '../commands/auth-commands.ts';
+import { blob, type Identity, identities } from './znode-commands.ts';
 
 /** A ZooKeeper session. Its timeout is the duration of the lease with the same id. */
 export interface ZnodeSession {

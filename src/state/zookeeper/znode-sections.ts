@@ -6,12 +6,12 @@
  * Invariant: the sections depend only on the order of changes, so they are equal on all servers.
  */
 
-import { record, u64 } from '../../base/encoding/format.js';
-import type { RowSpan } from '../../base/store.js';
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { Rows } from '../rows/rows.js';
-import { overlap, type SectionOf, Sections, shortestAbove } from '../rows/sections.js';
-import { table, withPrefix } from '../rows/tables.js';
+import { record, u64 } from '../../base/encoding/format.ts';
+import type { RowSpan } from '../../base/store.ts';
+import type { ByteText } from '../../base/text/byte-text.ts';
+import type { Rows } from '../rows/rows.ts';
+import { overlap, type SectionOf, Sections, shortestAbove } from '../rows/sections.ts';
+import { table, withPrefix } from '../rows/tables.ts';
 
 /** The number and sizes of a set of znodes. */
 export interface Totals {

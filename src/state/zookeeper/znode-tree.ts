@@ -6,15 +6,15 @@
  * what is cached.
  */
 
-import { firstIndex } from '../../base/collections/search.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { RowSpan } from '../../base/store.js';
-import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
-import type { KeySpan } from '../keys/key-span.js';
-import { addToCounter, counterAt } from '../rows/counters.js';
-import { RecentlyUsed } from '../rows/recently-used.js';
-import { firstKeyIn, noValue, type Rows, rowsIn } from '../rows/rows.js';
-import { numberKey, table, withPrefix } from '../rows/tables.js';
+import { firstIndex } from '../../base/collections/search.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { RowSpan } from '../../base/store.ts';
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.ts';
+import type { KeySpan } from '../keys/key-span.ts';
+import { addToCounter, counterAt } from '../rows/counters.ts';
+import { RecentlyUsed } from '../rows/recently-used.ts';
+import { firstKeyIn, noValue, type Rows, rowsIn } from '../rows/rows.ts';
+import { numberKey, table, withPrefix } from '../rows/tables.ts';
 import {
   type Acl,
   changed,
@@ -30,9 +30,9 @@ import {
   totalsOf,
   totalsOfRow,
   type Znode,
-} from './znode.js';
-import { parentOf, pathCharsMax } from './znode-path.js';
-import { addTo, allNodes, noTotals, type Totals, ZnodeSections } from './znode-sections.js';
+} from './znode.ts';
+import { parentOf, pathCharsMax } from './znode-path.ts';
+import { addTo, allNodes, noTotals, type Totals, ZnodeSections } from './znode-sections.ts';
 
 /** The sizes of the cache of nodes and of the cache of lists of children, in bytes. */
 const nodeCacheBytes = 16 * 1024 * 1024;

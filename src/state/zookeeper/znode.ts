@@ -5,16 +5,16 @@
  * key in other tables: a new child does not rewrite these rows, and a list of children skips them.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import type { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { decode, encode } from '../../base/encoding/format.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { RowSpan } from '../../base/store.js';
-import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
-import { table, withPrefix } from '../rows/tables.js';
-import { aclEntriesMax, permission } from './acl.js';
-import { type AclEntry, aclFormat } from './znode-commands.js';
-import type { Totals } from './znode-sections.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { decode, encode } from '../../base/encoding/format.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import type { RowSpan } from '../../base/store.ts';
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.ts';
+import { table, withPrefix } from '../rows/tables.ts';
+import { aclEntriesMax, permission } from './acl.ts';
+import { type AclEntry, aclFormat } from './znode-commands.ts';
+import type { Totals } from './znode-sections.ts';
 
 /** The longest data, and the longest encoded ACL, that is stored in a znode's own row, in bytes. */
 export const inlineBytesMax = 256;

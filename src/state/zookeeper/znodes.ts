@@ -9,37 +9,37 @@
  * its result, and both before the next write is applied.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
-import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { Index } from '../../raft/types.js';
-import { heldBytes, type LeaseHolders } from '../auth/lease-holders.js';
-import { type AuthView, anonymous, type Caller, type Need } from '../commands/auth-commands.js';
-import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
-import type { Claim } from '../commands/key-commands.js';
-import { rejectedWith } from '../commands/rejected.js';
-import type { KeySpan } from '../keys/key-span.js';
-import type { Leases } from '../leases/leases.js';
-import { numbersBehind } from '../new-cluster.js';
-import { Rows } from '../rows/rows.js';
-import { StoredDeadlines } from '../rows/stored-deadlines.js';
-import { table } from '../rows/tables.js';
-import { StateRowError } from '../snapshots/state-rows.js';
-import type { FrozenPart, StatePart, Timed, Weight } from '../state-part.js';
-import { authCharsMax, charsOf, permission, withIdentities } from './acl.js';
-import { measuredPerCommandMax } from './quotas.js';
-import { aclOf, loadOf, newZnode, type Znode } from './znode.js';
-import type { ZnodeCommand } from './znode-commands.js';
+import type { ErrorInfo } from '../../base/errors.ts';
+import type { LeaseId } from '../../base/lease-id.ts';
+import { leasesMax, leaseTtlMillisMin } from '../../base/limits.ts';
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { Index } from '../../raft/types.ts';
+import { heldBytes, type LeaseHolders } from '../auth/lease-holders.ts';
+import { type AuthView, anonymous, type Caller, type Need } from '../commands/auth-commands.ts';
+import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.ts';
+import type { Claim } from '../commands/key-commands.ts';
+import { rejectedWith } from '../commands/rejected.ts';
+import type { KeySpan } from '../keys/key-span.ts';
+import type { Leases } from '../leases/leases.ts';
+import { numbersBehind } from '../new-cluster.ts';
+import { Rows } from '../rows/rows.ts';
+import { StoredDeadlines } from '../rows/stored-deadlines.ts';
+import { table } from '../rows/tables.ts';
+import { StateRowError } from '../snapshots/state-rows.ts';
+import type { FrozenPart, StatePart, Timed, Weight } from '../state-part.ts';
+import { authCharsMax, charsOf, permission, withIdentities } from './acl.ts';
+import { measuredPerCommandMax } from './quotas.ts';
+import { aclOf, loadOf, newZnode, type Znode } from './znode.ts';
+import type { ZnodeCommand } from './znode-commands.ts';
 import {
   type ConnectSession,
   type ZkError,
   type ZnodeOp,
   type ZnodeWrite,
   zkError,
-} from './znode-commands.js';
-import { applyEdit } from './znode-edits.js';
+} from './znode-commands.ts';
+import { applyEdit } from './znode-edits.ts';
 import {
   applyOp,
   ephemeralLoadMax,
@@ -47,10 +47,10 @@ import {
   remove,
   type WriteContext,
   type ZnodeEvent,
-} from './znode-ops.js';
-import { configPath, fixedPaths, parentOf } from './znode-path.js';
-import type { ZnodeRow, ZnodeSession } from './znode-rows.js';
-import { ZnodeTree } from './znode-tree.js';
+} from './znode-ops.ts';
+import { configPath, fixedPaths, parentOf } from './znode-path.ts';
+import type { ZnodeRow, ZnodeSession } from './znode-rows.ts';
+import { ZnodeTree } from './znode-tree.ts';
 
 /** The most ZooKeeper sessions. Every checkpoint copies all sessions, which takes a few
  * milliseconds at this number. */

@@ -12,23 +12,23 @@
  */
 
 import * as v from 'valibot';
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { encode, u64 } from '../../base/encoding/format.js';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { counter, label, parseJson, withinSize } from '../../base/encoding/schemas.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { frameBytesMax } from '../../base/limits.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { Entry, Index } from '../../raft/types.js';
-import { decodeEntries, encodeEntry } from '../codecs/entry-codec.js';
-import type { Checksum } from '../disk/disk.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { encode, u64 } from '../../base/encoding/format.ts';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { counter, label, parseJson, withinSize } from '../../base/encoding/schemas.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { Entry, Index } from '../../raft/types.ts';
+import { decodeEntries, encodeEntry } from '../codecs/entry-codec.ts';
+import type { Checksum } from '../disk/disk.ts';
 import {
   FrameChain,
   type FramedFile,
   frameHeadBytes,
   frameTailBytes,
-} from '../snapshots/snapshot-format.js';
+} from '../snapshots/snapshot-format.ts';
 
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const backupFrame = { about: 1, entries: 2, state: 3, end: 4 } as const;

@@ -4,10 +4,10 @@
  * keeps.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import { toHex } from '../../base/text/hex.js';
-import type { Entry } from '../../raft/types.js';
-import { type Done, type FileReader, type ResultDone, readFile } from '../disk/disk.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { toHex } from '../../base/text/hex.ts';
+import type { Entry } from '../../raft/types.ts';
+import { type Done, type FileReader, type ResultDone, readFile } from '../disk/disk.ts';
 import {
   type Admit,
   FrameReading,
@@ -16,7 +16,7 @@ import {
   type ReadSnapshot,
   type SnapshotReadDeps,
   SnapshotReading,
-} from '../snapshots/snapshot-reader.js';
+} from '../snapshots/snapshot-reader.ts';
 import {
   type BackupAbout,
   type BackupChecksums,
@@ -27,7 +27,7 @@ import {
   decodeBackupEnd,
   decodeBackupEntries,
   type RunningHash,
-} from './backup-format.js';
+} from './backup-format.ts';
 
 /** Receives the content of a backup. */
 export interface BackupSink {

@@ -6,8 +6,8 @@
  */
 
 import * as v from 'valibot';
-import { counter, list, parseJson, type Schema } from '../../base/encoding/schemas.js';
-import type { Configuration, LogBase, MemberId } from '../../raft/types.js';
+import { counter, list, parseJson, type Schema } from '../../base/encoding/schemas.ts';
+import type { Configuration, LogBase, MemberId } from '../../raft/types.ts';
 
 /** The maximum length of every list in a configuration. */
 const membersMax = 1024;

@@ -6,13 +6,13 @@
  * run of entries is contiguous in memory, and can be written without a copy.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { commandBytesMax } from '../../base/limits.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { Entry, EntryKind } from '../../raft/types.js';
-import { configurationFromJson, configurationToJson } from './configuration-codec.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { Entry, EntryKind } from '../../raft/types.ts';
+import { configurationFromJson, configurationToJson } from './configuration-codec.ts';
 
 /** Bytes before an entry's payload. */
 export const entryHeaderBytes = 29;

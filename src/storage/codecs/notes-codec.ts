@@ -4,8 +4,8 @@
  */
 
 import * as v from 'valibot';
-import { counter, line, list } from '../../base/encoding/schemas.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
+import { counter, line, list } from '../../base/encoding/schemas.ts';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
 
 /** The most terms whose start is remembered. That many fill about one block of the disk. */
 export const termStartsMax = 48;

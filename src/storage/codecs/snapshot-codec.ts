@@ -4,7 +4,7 @@
  * · base as JSON (u32 length; storage/codecs/configuration-codec).
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import {
   encode,
   type Format,
@@ -13,9 +13,9 @@ import {
   u32,
   u64,
   type ValueOf,
-} from '../../base/encoding/format.js';
-import type { LogBase } from '../../raft/types.js';
-import { logBaseFromJson, logBaseToJson } from './configuration-codec.js';
+} from '../../base/encoding/format.ts';
+import type { LogBase } from '../../raft/types.ts';
+import { logBaseFromJson, logBaseToJson } from './configuration-codec.ts';
 
 /** Longest cluster id, bytes. */
 export const clusterIdBytesMax = 128;

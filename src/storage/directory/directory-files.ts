@@ -14,20 +14,20 @@
  */
 
 import * as v from 'valibot';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { withAddressList } from '../../base/encoding/address-list.js';
-import { counter, hex, line, list } from '../../base/encoding/schemas.js';
-import type { Log } from '../../base/log.js';
-import { fromHex, toHex } from '../../base/text/hex.js';
-import { type SignedBootstrap, signedBootstrap } from '../../proto/peer/bootstrap-record.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
+import { withAddressList } from '../../base/encoding/address-list.ts';
+import { counter, hex, line, list } from '../../base/encoding/schemas.ts';
+import type { Log } from '../../base/log.ts';
+import { fromHex, toHex } from '../../base/text/hex.ts';
+import { type SignedBootstrap, signedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import {
   type CheckedDirectory,
   type CheckedDone,
   readChecked,
   readDurable,
   writeChecked,
-} from '../disk/checked-file.js';
-import type { Done } from '../disk/disk.js';
+} from '../disk/checked-file.ts';
+import type { Done } from '../disk/disk.ts';
 
 /** The name of the identity's file in a data directory. */
 export const identityName = 'identity.json';

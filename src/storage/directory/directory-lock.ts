@@ -29,8 +29,8 @@ import {
 import * as net from 'node:net';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import { QuorateError, unlessThrown } from '../../base/errors.js';
-import { isOutOfSpace } from '../disk/disk.js';
+import { QuorateError, unlessThrown } from '../../base/errors.ts';
+import { isOutOfSpace } from '../disk/disk.ts';
 
 /** A lock that is held until `release`, the end of a `using` block, or the end of the process. */
 export interface DirectoryLock extends Disposable {

@@ -8,11 +8,11 @@
  */
 
 import * as v from 'valibot';
-import { counter } from '../../base/encoding/schemas.js';
-import type { Log } from '../../base/log.js';
-import type { Membership } from '../../raft/types.js';
-import { type MemberNotes, type NotesStore, noNotes, notesSchema } from '../codecs/notes-codec.js';
-import { type CheckedDirectory, readChecked, writeChecked } from '../disk/checked-file.js';
+import { counter } from '../../base/encoding/schemas.ts';
+import type { Log } from '../../base/log.ts';
+import type { Membership } from '../../raft/types.ts';
+import { type MemberNotes, type NotesStore, noNotes, notesSchema } from '../codecs/notes-codec.ts';
+import { type CheckedDirectory, readChecked, writeChecked } from '../disk/checked-file.ts';
 
 const memberNotesName = 'member-notes.json';
 const format = 1;

@@ -5,11 +5,11 @@
  * action.
  */
 
-import { type Schema, validated } from '../../base/encoding/schemas.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
-import { readWhole, writeWhole } from '../segments/segment-files.js';
-import type { Checksum, Disk, DiskError, Done } from './disk.js';
+import { type Schema, validated } from '../../base/encoding/schemas.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { readWhole, writeWhole } from '../segments/segment-files.ts';
+import type { Checksum, Disk, DiskError, Done } from './disk.ts';
 
 /** A directory of small JSON files with checksums, and the means to read and write them. */
 export interface CheckedDirectory {

@@ -4,8 +4,8 @@
  * stops, and in tools: the deterministic simulator cannot run promises.
  */
 
-import { QuorateError } from '../../base/errors.js';
-import { type DiskError, isOutOfSpace } from './disk.js';
+import { QuorateError } from '../../base/errors.ts';
+import { type DiskError, isOutOfSpace } from './disk.ts';
 
 /** An operation on the disk. */
 type Work<T> = (done: (error: DiskError | null, value?: T | null) => void) => void;

@@ -6,7 +6,7 @@
  */
 
 import * as fs from 'node:fs';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import type {
   BytesDone,
   Disk,
@@ -15,7 +15,7 @@ import type {
   Done,
   OpenOptions,
   ResultDone,
-} from './disk.js';
+} from './disk.ts';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
 

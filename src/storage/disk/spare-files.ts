@@ -8,15 +8,15 @@
  */
 
 import * as v from 'valibot';
-import { counter, positive } from '../../base/encoding/schemas.js';
-import { readWhole, writeWhole } from '../segments/segment-files.js';
+import { counter, positive } from '../../base/encoding/schemas.ts';
+import { readWhole, writeWhole } from '../segments/segment-files.ts';
 import {
   type CheckedDirectory,
   type CheckedDone,
   type CheckedFields,
   encodeChecked,
   readChecked,
-} from './checked-file.js';
+} from './checked-file.ts';
 import {
   type Done,
   type FileSteps,
@@ -26,7 +26,7 @@ import {
   type Step,
   stepsOf,
   withFile,
-} from './disk.js';
+} from './disk.ts';
 
 /** The least length of a spare, bytes: the usual block of a file system. */
 const spareBytesMin = 4096;

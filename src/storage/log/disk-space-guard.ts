@@ -15,9 +15,9 @@
  * is never created while the reserve becomes it. Source: docs/adr/0016.
  */
 
-import { assert } from '../../base/assert.js';
-import { Backoff } from '../../base/backoff.js';
-import type { Clock, Timer } from '../../base/clock.js';
+import { assert } from '../../base/assert.ts';
+import { Backoff } from '../../base/backoff.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import {
   type Disk,
   type DiskError,
@@ -27,11 +27,11 @@ import {
   isOutOfSpace,
   type ResultDone,
   type Step,
-} from '../disk/disk.js';
-import { openSegment, recycleFile, segmentPath, writeWhole } from '../segments/segment-files.js';
-import { segmentName } from '../segments/segment-header.js';
-import type { Shortage } from './log-store.js';
-import { lengthWithin, type SegmentBounds, usableLength } from './segment-length.js';
+} from '../disk/disk.ts';
+import { openSegment, recycleFile, segmentPath, writeWhole } from '../segments/segment-files.ts';
+import { segmentName } from '../segments/segment-header.ts';
+import type { Shortage } from './log-store.ts';
+import { lengthWithin, type SegmentBounds, usableLength } from './segment-length.ts';
 
 /** How often the guard checks for free space during a shortage, milliseconds. */
 const checkMillis = 2000;

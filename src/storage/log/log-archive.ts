@@ -6,17 +6,17 @@
  * remains intact.
  */
 
-import { assert } from '../../base/assert.js';
-import { firstIndex } from '../../base/collections/search.js';
-import type { Index } from '../../raft/types.js';
-import { type Disk, type DiskError, inSequence, type ResultDone, stepsOf } from '../disk/disk.js';
-import { type ArchivedSegment, foreignSegmentsFrom } from '../segments/manifest.js';
-import { segmentPath } from '../segments/segment-files.js';
-import type { SegmentIndex, SegmentRange } from '../segments/segment-index.js';
-import { scanArchived } from '../segments/segment-scan.js';
-import type { ArchiveFile, RecordsDone } from './log-store.js';
-import { nothingFor, readScattered, type WantedEntries } from './scattered-reader.js';
-import type { SegmentFiles } from './wal-reader.js';
+import { assert } from '../../base/assert.ts';
+import { firstIndex } from '../../base/collections/search.ts';
+import type { Index } from '../../raft/types.ts';
+import { type Disk, type DiskError, inSequence, type ResultDone, stepsOf } from '../disk/disk.ts';
+import { type ArchivedSegment, foreignSegmentsFrom } from '../segments/manifest.ts';
+import { segmentPath } from '../segments/segment-files.ts';
+import type { SegmentIndex, SegmentRange } from '../segments/segment-index.ts';
+import { scanArchived } from '../segments/segment-scan.ts';
+import type { ArchiveFile, RecordsDone } from './log-store.ts';
+import { nothingFor, readScattered, type WantedEntries } from './scattered-reader.ts';
+import type { SegmentFiles } from './wal-reader.ts';
 
 interface ArchiveDeps extends SegmentFiles {
   readonly disk: Disk;

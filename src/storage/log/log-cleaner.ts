@@ -11,13 +11,13 @@
  * reader then sees that `moves` has changed, and repeats the read.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { Meters } from '../../base/metrics/meters.js';
-import type { Index, LogBase } from '../../raft/types.js';
-import { type Disk, type DiskError, type Done, isOutOfSpace, TaskQueue } from '../disk/disk.js';
-import { keepSpares } from '../disk/spare-files.js';
+import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
+import type { Index, LogBase } from '../../raft/types.ts';
+import { type Disk, type DiskError, type Done, isOutOfSpace, TaskQueue } from '../disk/disk.ts';
+import { keepSpares } from '../disk/spare-files.ts';
 import {
   type ArchivedSegment,
   cleanedSegmentsFrom,
@@ -26,14 +26,14 @@ import {
   manifestName,
   readManifest,
   saveManifest,
-} from '../segments/manifest.js';
-import { segmentPath } from '../segments/segment-files.js';
-import type { LogIndex, SegmentRange } from '../segments/segment-index.js';
-import { ForeignSegments } from '../snapshots/foreign-segments.js';
-import { LogArchive } from './log-archive.js';
-import type { Archive, ArchiveCopy, ArchiveSurvey, IndexRange } from './log-store.js';
-import type { WalOptions } from './wal-options.js';
-import type { SegmentFiles } from './wal-reader.js';
+} from '../segments/manifest.ts';
+import { segmentPath } from '../segments/segment-files.ts';
+import type { LogIndex, SegmentRange } from '../segments/segment-index.ts';
+import { ForeignSegments } from '../snapshots/foreign-segments.ts';
+import { LogArchive } from './log-archive.ts';
+import type { Archive, ArchiveCopy, ArchiveSurvey, IndexRange } from './log-store.ts';
+import type { WalOptions } from './wal-options.ts';
+import type { SegmentFiles } from './wal-reader.ts';
 
 /** Dependencies of `LogCleaner`. */
 export interface LogCleanerDeps extends SegmentFiles {

@@ -9,8 +9,8 @@
  * this. Nothing is appended before `begins` is cleared.
  */
 
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import type { HardState, LogBase } from '../../raft/types.js';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import type { HardState, LogBase } from '../../raft/types.ts';
 import {
   type Checksum,
   type Done,
@@ -19,19 +19,19 @@ import {
   type Step,
   stepsOf,
   withFile,
-} from '../disk/disk.js';
-import { WriteBuilder } from '../segments/batch.js';
+} from '../disk/disk.ts';
+import { WriteBuilder } from '../segments/batch.ts';
 import {
   type LogBeginning,
   type Manifest,
   saveManifest,
   unnamedSegments,
-} from '../segments/manifest.js';
-import { giveName, temporarySuffix, writeWhole } from '../segments/segment-files.js';
-import { type LogOwner, sectorBytes, segmentName } from '../segments/segment-header.js';
-import { reserveName } from './disk-space-guard.js';
-import { segmentLength, usableLength } from './segment-length.js';
-import type { WalDeps, WalOptions } from './wal-options.js';
+} from '../segments/manifest.ts';
+import { giveName, temporarySuffix, writeWhole } from '../segments/segment-files.ts';
+import { type LogOwner, sectorBytes, segmentName } from '../segments/segment-header.ts';
+import { reserveName } from './disk-space-guard.ts';
+import { segmentLength, usableLength } from './segment-length.ts';
+import type { WalDeps, WalOptions } from './wal-options.ts';
 
 /** The options and dependencies of a log. */
 export interface LogContext {

@@ -9,8 +9,8 @@ import type {
   Index,
   LogBase,
   TermRun,
-} from '../../raft/types.js';
-import type { DamagedRange, DiskError, Done } from '../disk/disk.js';
+} from '../../raft/types.ts';
+import type { DamagedRange, DiskError, Done } from '../disk/disk.ts';
 
 /** Default length of the longest segments, bytes. */
 export const segmentBytesMaxDefault = 64 * 1024 * 1024;

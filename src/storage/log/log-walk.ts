@@ -5,27 +5,27 @@
  * docs/design/storage.md.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import type { ConfigurationAt, HardState, LogBase, TermRun } from '../../raft/types.js';
-import { decodeEntries } from '../codecs/entry-codec.js';
-import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
-import { batchHeaderBytes, decodeSections, readBatchHeader } from '../segments/batch.js';
-import { damageAdvice, type Manifest } from '../segments/manifest.js';
-import { segmentPath } from '../segments/segment-files.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import type { ConfigurationAt, HardState, LogBase, TermRun } from '../../raft/types.ts';
+import { decodeEntries } from '../codecs/entry-codec.ts';
+import { type Checksum, type DiskError, damageError } from '../disk/disk.ts';
+import { batchHeaderBytes, decodeSections, readBatchHeader } from '../segments/batch.ts';
+import { damageAdvice, type Manifest } from '../segments/manifest.ts';
+import { segmentPath } from '../segments/segment-files.ts';
 import {
   decodeSegmentHeader,
   type LogOwner,
   type SegmentHeader,
   sectorBytes,
-} from '../segments/segment-header.js';
-import { LogIndex } from '../segments/segment-index.js';
+} from '../segments/segment-header.ts';
+import { LogIndex } from '../segments/segment-index.ts';
 import {
   endOfNonZero,
   type FoundBatch,
   provesDurable,
   type ScannedSegment,
   scanSegment,
-} from '../segments/segment-scan.js';
+} from '../segments/segment-scan.ts';
 
 /** A segment file with a valid header, and the result of scanning its batches. */
 export interface StartedSegment {

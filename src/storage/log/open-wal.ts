@@ -5,18 +5,18 @@
  * `Wal` and the recovered state.
  */
 
-import { assert } from '../../base/assert.js';
-import { type Entry, type LogBase, noMember } from '../../raft/types.js';
-import type { DiskError } from '../disk/disk.js';
-import { firstManifest } from '../segments/manifest.js';
-import { openSegment, writeWhole } from '../segments/segment-files.js';
-import { segmentIdOf, segmentName } from '../segments/segment-header.js';
-import { firstContent } from './log-reset.js';
-import type { LogStore, RecoveredLog } from './log-store.js';
-import { segmentLength } from './segment-length.js';
-import { Wal } from './wal.js';
-import { completeWalOptions, type WalDeps, type WalOptions } from './wal-options.js';
-import { type JustMade, type RecoveredFiles, recoverWal } from './wal-recovery.js';
+import { assert } from '../../base/assert.ts';
+import { type Entry, type LogBase, noMember } from '../../raft/types.ts';
+import type { DiskError } from '../disk/disk.ts';
+import { firstManifest } from '../segments/manifest.ts';
+import { openSegment, writeWhole } from '../segments/segment-files.ts';
+import { segmentIdOf, segmentName } from '../segments/segment-header.ts';
+import { firstContent } from './log-reset.ts';
+import type { LogStore, RecoveredLog } from './log-store.ts';
+import { segmentLength } from './segment-length.ts';
+import { Wal } from './wal.ts';
+import { completeWalOptions, type WalDeps, type WalOptions } from './wal-options.ts';
+import { type JustMade, type RecoveredFiles, recoverWal } from './wal-recovery.ts';
 
 /** A log that was opened. */
 export interface OpenedWal {

@@ -6,10 +6,10 @@
  * Invariant: an entry is returned only from a batch whose checksums are right.
  */
 
-import type { Entry, Index } from '../../raft/types.js';
-import type { SegmentIndex } from '../segments/segment-index.js';
-import type { IndexRange, RecordsDone } from './log-store.js';
-import { type BatchExtent, checkedEntries, type SegmentFiles } from './wal-reader.js';
+import type { Entry, Index } from '../../raft/types.ts';
+import type { SegmentIndex } from '../segments/segment-index.ts';
+import type { IndexRange, RecordsDone } from './log-store.ts';
+import { type BatchExtent, checkedEntries, type SegmentFiles } from './wal-reader.ts';
 
 /** Batches that are more than this many bytes apart are read separately. Reading a gap of this size
  * costs about as much as another read. */

@@ -10,7 +10,7 @@
  * previous segment ends. From then on no byte of the previous segment changes.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/clock.ts';
 import {
   type BytesDone,
   type Checksum,
@@ -21,19 +21,19 @@ import {
   readOnly,
   type Step,
   stepsOf,
-} from '../disk/disk.js';
+} from '../disk/disk.ts';
 import {
   isLiveSegment,
   liveSegments,
   type Manifest,
   manifestName,
   readManifest,
-} from '../segments/manifest.js';
-import { segmentPath } from '../segments/segment-files.js';
-import { decodeSegmentHeader, sectorBytes } from '../segments/segment-header.js';
-import type { SegmentRange } from '../segments/segment-index.js';
-import { SegmentAudit } from '../segments/segment-scan.js';
-import type { Scrub, ScrubFinding, ScrubListener, ScrubStatus } from './log-store.js';
+} from '../segments/manifest.ts';
+import { segmentPath } from '../segments/segment-files.ts';
+import { decodeSegmentHeader, sectorBytes } from '../segments/segment-header.ts';
+import type { SegmentRange } from '../segments/segment-index.ts';
+import { SegmentAudit } from '../segments/segment-scan.ts';
+import type { Scrub, ScrubFinding, ScrubListener, ScrubStatus } from './log-store.ts';
 
 /** Bytes per read. Checking this many bytes blocks the event loop for a fraction of a
  * millisecond. */

@@ -5,7 +5,7 @@
  * other. Source: docs/adr/0016.
  */
 
-import { sectorBytes } from '../segments/segment-header.js';
+import { sectorBytes } from '../segments/segment-header.ts';
 
 /** The bounds for the length of a segment, bytes (wal-options.ts). */
 export interface SegmentBounds {

@@ -3,12 +3,12 @@
  * and fills in the defaults.
  */
 
-import type { Clock } from '../../base/clock.js';
-import { commandBytesMax } from '../../base/limits.js';
-import type { Log } from '../../base/log.js';
-import type { Meters } from '../../base/metrics/meters.js';
-import type { Checksum, Disk, DiskError } from '../disk/disk.js';
-import { segmentBytesMaxDefault } from './log-store.js';
+import type { Clock } from '../../base/clock.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import type { Log } from '../../base/log.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
+import type { Checksum, Disk, DiskError } from '../disk/disk.ts';
+import { segmentBytesMaxDefault } from './log-store.ts';
 
 /** Options of the write-ahead log. */
 export interface WalOptions {

@@ -5,17 +5,17 @@
  * that happen meanwhile.
  */
 
-import type { Entry, Index } from '../../raft/types.js';
-import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
+import type { Entry, Index } from '../../raft/types.ts';
+import { type Checksum, type DiskError, damageError } from '../disk/disk.ts';
 import {
   batchHeaderBytes,
   entriesOfBatch,
   isPayloadWhole,
   readBatchHeader,
-} from '../segments/batch.js';
-import { type SegmentPool, segmentPath } from '../segments/segment-files.js';
-import type { LogIndex } from '../segments/segment-index.js';
-import type { IndexRange, ReadDone } from './log-store.js';
+} from '../segments/batch.ts';
+import { type SegmentPool, segmentPath } from '../segments/segment-files.ts';
+import type { LogIndex } from '../segments/segment-index.ts';
+import type { IndexRange, ReadDone } from './log-store.ts';
 
 /** The entries to read: `first` … `last`, limited by `bytesMax`. */
 export interface ReadRange extends IndexRange {

@@ -9,7 +9,7 @@
  * the reserve or the prepared next segment. Source: docs/design/storage.md.
  */
 
-import { ProgressLog } from '../../base/progress-log.js';
+import { ProgressLog } from '../../base/progress-log.ts';
 import {
   type DiskError,
   type Done,
@@ -18,22 +18,22 @@ import {
   isOutOfSpace,
   type Step,
   withFile,
-} from '../disk/disk.js';
-import { keepSpares } from '../disk/spare-files.js';
+} from '../disk/disk.ts';
+import { keepSpares } from '../disk/spare-files.ts';
 import {
   liveSegments,
   loadManifest,
   type Manifest,
   manifestName,
   unnamedSegments,
-} from '../segments/manifest.js';
-import { readWhole, segmentPath, temporarySuffix, writeWhole } from '../segments/segment-files.js';
-import { sectorBytes, segmentIdOf, segmentName } from '../segments/segment-header.js';
-import { reserveName } from './disk-space-guard.js';
-import { beginAnew } from './log-reset.js';
-import { type LogImage, LogWalk, type StartedSegment } from './log-walk.js';
-import { segmentLength, usableLength } from './segment-length.js';
-import type { WalDeps, WalOptions } from './wal-options.js';
+} from '../segments/manifest.ts';
+import { readWhole, segmentPath, temporarySuffix, writeWhole } from '../segments/segment-files.ts';
+import { sectorBytes, segmentIdOf, segmentName } from '../segments/segment-header.ts';
+import { reserveName } from './disk-space-guard.ts';
+import { beginAnew } from './log-reset.ts';
+import { type LogImage, LogWalk, type StartedSegment } from './log-walk.ts';
+import { segmentLength, usableLength } from './segment-length.ts';
+import type { WalDeps, WalOptions } from './wal-options.ts';
 
 /** A verified and repaired log. */
 export interface RecoveredFiles {

@@ -10,19 +10,19 @@
  * the previous write is on disk. Recovery depends on both.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Timer } from '../../base/clock.js';
-import { frameBytesMax } from '../../base/limits.js';
-import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
-import { encodeEntries } from '../codecs/entry-codec.js';
-import type { DiskError, DiskFile } from '../disk/disk.js';
-import { batchOverheadBytes, WriteBuilder } from '../segments/batch.js';
-import type { Manifest } from '../segments/manifest.js';
-import { SegmentPool } from '../segments/segment-files.js';
-import { sectorBytes } from '../segments/segment-header.js';
-import type { LogIndex, SegmentIndex } from '../segments/segment-index.js';
-import { DiskSpaceGuard } from './disk-space-guard.js';
-import { type LiveLog, LogCleaner } from './log-cleaner.js';
+import { assert } from '../../base/assert.ts';
+import type { Timer } from '../../base/clock.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import type { Entry, HardState, Index, LogBase } from '../../raft/types.ts';
+import { encodeEntries } from '../codecs/entry-codec.ts';
+import type { DiskError, DiskFile } from '../disk/disk.ts';
+import { batchOverheadBytes, WriteBuilder } from '../segments/batch.ts';
+import type { Manifest } from '../segments/manifest.ts';
+import { SegmentPool } from '../segments/segment-files.ts';
+import { sectorBytes } from '../segments/segment-header.ts';
+import type { LogIndex, SegmentIndex } from '../segments/segment-index.ts';
+import { DiskSpaceGuard } from './disk-space-guard.ts';
+import { type LiveLog, LogCleaner } from './log-cleaner.ts';
 import type {
   Archive,
   IndexRange,
@@ -32,13 +32,13 @@ import type {
   RecordsDone,
   Shortage,
   WriteTimes,
-} from './log-store.js';
-import { nothingFor, readScattered } from './scattered-reader.js';
-import { segmentLength } from './segment-length.js';
-import type { WalDeps, WalOptions } from './wal-options.js';
-import { readEntries, type SegmentFiles } from './wal-reader.js';
-import type { RecoveredFiles } from './wal-recovery.js';
-import { WriteTimer } from './write-timer.js';
+} from './log-store.ts';
+import { nothingFor, readScattered } from './scattered-reader.ts';
+import { segmentLength } from './segment-length.ts';
+import type { WalDeps, WalOptions } from './wal-options.ts';
+import { readEntries, type SegmentFiles } from './wal-reader.ts';
+import type { RecoveredFiles } from './wal-recovery.ts';
+import { WriteTimer } from './write-timer.ts';
 
 /**
  * Longest write to the disk, bytes, so that the first appends of a long queue do not wait for all

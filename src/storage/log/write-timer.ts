@@ -6,9 +6,9 @@
  * Invariant: one write is in flight at a time, so the sum never grows faster than the clock.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Histogram } from '../../base/metrics/meters.js';
-import type { WriteTimes } from './log-store.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import type { Histogram } from '../../base/metrics/meters.ts';
+import type { WriteTimes } from './log-store.ts';
 
 /** The interval between ticks, milliseconds. A good disk has finished a write before the first
  * tick. */

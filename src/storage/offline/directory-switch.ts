@@ -10,10 +10,10 @@
  * new directory from wherever a crash or an error has stopped it.
  */
 
-import { type Identity, loadIdentity, saveIdentity } from '../directory/directory-files.js';
-import type { CheckedDirectory } from '../disk/checked-file.js';
-import type { Disk } from '../disk/disk.js';
-import { promised } from '../disk/disk-errors.js';
+import { type Identity, loadIdentity, saveIdentity } from '../directory/directory-files.ts';
+import type { CheckedDirectory } from '../disk/checked-file.ts';
+import type { Disk } from '../disk/disk.ts';
+import { promised } from '../disk/disk-errors.ts';
 
 /** The parts of a data directory that belong to one cluster, besides its identity. */
 const clusterParts = ['log', 'snapshots', 'store', 'incoming'];

@@ -8,24 +8,24 @@
  * reported as damage.
  */
 
-import type { CheckedDirectory } from '../disk/checked-file.js';
-import type { DamagedRange, DiskError } from '../disk/disk.js';
-import { attempted, promised } from '../disk/disk-errors.js';
-import { readSpare, sparesOf } from '../disk/spare-files.js';
-import { reserveName } from '../log/disk-space-guard.js';
-import type { RecoveredLog } from '../log/log-store.js';
-import { LogWalk } from '../log/log-walk.js';
+import type { CheckedDirectory } from '../disk/checked-file.ts';
+import type { DamagedRange, DiskError } from '../disk/disk.ts';
+import { attempted, promised } from '../disk/disk-errors.ts';
+import { readSpare, sparesOf } from '../disk/spare-files.ts';
+import { reserveName } from '../log/disk-space-guard.ts';
+import type { RecoveredLog } from '../log/log-store.ts';
+import { LogWalk } from '../log/log-walk.ts';
 import {
   damageAdvice,
   liveSegments,
   type Manifest,
   manifestName,
   readManifest,
-} from '../segments/manifest.js';
-import { readWhole, segmentPath } from '../segments/segment-files.js';
-import type { LogOwner } from '../segments/segment-header.js';
-import { SegmentIndex, type SegmentRange } from '../segments/segment-index.js';
-import { ArchivedRange, endOfNonZero, SegmentAudit } from '../segments/segment-scan.js';
+} from '../segments/manifest.ts';
+import { readWhole, segmentPath } from '../segments/segment-files.ts';
+import type { LogOwner } from '../segments/segment-header.ts';
+import { SegmentIndex, type SegmentRange } from '../segments/segment-index.ts';
+import { ArchivedRange, endOfNonZero, SegmentAudit } from '../segments/segment-scan.ts';
 
 /** Advice for a damaged archive file, which is kept only for its stream records. */
 const archiveAdvice =

@@ -8,19 +8,19 @@
  * a power loss at any moment is harmless.
  */
 
-import { silentLog } from '../../base/log.js';
-import type { Entry, LogBase, Membership } from '../../raft/types.js';
-import type { StateChunks } from '../../state/snapshots/state-codec.js';
-import type { BackupChecksums } from '../backup/backup-format.js';
-import { readBackup } from '../backup/backup-reader.js';
-import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
-import { type Identity, saveIdentity } from '../directory/directory-files.js';
-import type { CheckedDirectory } from '../disk/checked-file.js';
-import type { Done } from '../disk/disk.js';
-import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.js';
-import { ForeignSegments } from '../snapshots/foreign-segments.js';
-import { SnapshotFiles } from '../snapshots/snapshot-files.js';
-import { outputStep } from './output-file.js';
+import { silentLog } from '../../base/log.ts';
+import type { Entry, LogBase, Membership } from '../../raft/types.ts';
+import type { StateChunks } from '../../state/snapshots/state-codec.ts';
+import type { BackupChecksums } from '../backup/backup-format.ts';
+import { readBackup } from '../backup/backup-reader.ts';
+import type { SnapshotHeader } from '../codecs/snapshot-codec.ts';
+import { type Identity, saveIdentity } from '../directory/directory-files.ts';
+import type { CheckedDirectory } from '../disk/checked-file.ts';
+import type { Done } from '../disk/disk.ts';
+import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.ts';
+import { ForeignSegments } from '../snapshots/foreign-segments.ts';
+import { SnapshotFiles } from '../snapshots/snapshot-files.ts';
+import { outputStep } from './output-file.ts';
 
 /** Parameters of the new directory. */
 export interface NewDirectoryInput {

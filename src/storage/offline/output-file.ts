@@ -5,9 +5,9 @@
  * file of that name stays unchanged until then. After an error nothing of the new file is left.
  */
 
-import type { Disk, DiskFile } from '../disk/disk.js';
-import { attempted, promised } from '../disk/disk-errors.js';
-import { type FileName, giveName, openTemporary } from '../segments/segment-files.js';
+import type { Disk, DiskFile } from '../disk/disk.ts';
+import { attempted, promised } from '../disk/disk-errors.ts';
+import { type FileName, giveName, openTemporary } from '../segments/segment-files.ts';
 
 /** Bytes written between two syncs, so that a full or broken disk is noticed early. */
 const syncEveryBytes = 16 * 1024 * 1024;

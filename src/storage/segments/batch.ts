@@ -12,16 +12,16 @@
  * u32.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { encode, type Format, record, u32, u64, type ValueOf } from '../../base/encoding/format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { frameBytesMax } from '../../base/limits.js';
-import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
-import { decodeEntries } from '../codecs/entry-codec.js';
-import { baseFormat } from '../codecs/snapshot-codec.js';
-import type { Checksum } from '../disk/disk.js';
-import { encodeSegmentHeader, type LogOwner, sectorBytes } from './segment-header.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { encode, type Format, record, u32, u64, type ValueOf } from '../../base/encoding/format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import type { Entry, HardState, Index, LogBase } from '../../raft/types.ts';
+import { decodeEntries } from '../codecs/entry-codec.ts';
+import { baseFormat } from '../codecs/snapshot-codec.ts';
+import type { Checksum } from '../disk/disk.ts';
+import { encodeSegmentHeader, type LogOwner, sectorBytes } from './segment-header.ts';
 
 /** Bytes of a batch's header. */
 export const batchHeaderBytes = 64;

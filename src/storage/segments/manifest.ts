@@ -10,20 +10,20 @@
  */
 
 import * as v from 'valibot';
-import { counter, list, positive, type Schema } from '../../base/encoding/schemas.js';
-import type { HardState, LogBase } from '../../raft/types.js';
-import { logBase } from '../codecs/configuration-codec.js';
+import { counter, list, positive, type Schema } from '../../base/encoding/schemas.ts';
+import type { HardState, LogBase } from '../../raft/types.ts';
+import { logBase } from '../codecs/configuration-codec.ts';
 import {
   type CheckedDirectory,
   type CheckedDone,
   readChecked,
   readDurable,
   writeChecked,
-} from '../disk/checked-file.js';
-import { type Done, isOutOfSpace, withFile } from '../disk/disk.js';
-import { findCurrent, writeInSpare } from '../disk/spare-files.js';
-import { segmentIdOf } from './segment-header.js';
-import type { SegmentRange } from './segment-index.js';
+} from '../disk/checked-file.ts';
+import { type Done, isOutOfSpace, withFile } from '../disk/disk.ts';
+import { findCurrent, writeInSpare } from '../disk/spare-files.ts';
+import { segmentIdOf } from './segment-header.ts';
+import type { SegmentRange } from './segment-index.ts';
 
 /** Name of the manifest's file in the log's directory. */
 export const manifestName = 'manifest';

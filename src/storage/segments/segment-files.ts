@@ -20,8 +20,8 @@ import {
   type Step,
   useAndClose,
   withFile,
-} from '../disk/disk.js';
-import { segmentName } from './segment-header.js';
+} from '../disk/disk.ts';
+import { segmentName } from './segment-header.ts';
 
 /** Zeros are written in parts of this many bytes, so that other writes can run in between. */
 const fillBytes = 1024 * 1024;

@@ -9,12 +9,12 @@
  * last 4.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { record, text, u32, u64, type ValueOf } from '../../base/encoding/format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { clusterIdBytesMax } from '../codecs/snapshot-codec.js';
-import type { Checksum } from '../disk/disk.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { record, text, u32, u64, type ValueOf } from '../../base/encoding/format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { clusterIdBytesMax } from '../codecs/snapshot-codec.ts';
+import type { Checksum } from '../disk/disk.ts';
 
 /**
  * Everything in a segment starts at a multiple of this. No sector contains bytes of two writes, so

@@ -5,9 +5,9 @@
  * segments at opening.
  */
 
-import { assert } from '../../base/assert.js';
-import { firstIndex } from '../../base/collections/search.js';
-import type { Index } from '../../raft/types.js';
+import { assert } from '../../base/assert.ts';
+import { firstIndex } from '../../base/collections/search.ts';
+import type { Index } from '../../raft/types.ts';
 
 /** The batches of one segment whose entries are still in the log, in order. */
 export class SegmentIndex {

@@ -15,8 +15,8 @@
  * docs/design/storage.md.
  */
 
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import type { Index } from '../../raft/types.js';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import type { Index } from '../../raft/types.ts';
 import {
   type Checksum,
   type DamagedRange,
@@ -27,17 +27,17 @@ import {
   type FileSteps,
   type ResultDone,
   withFile,
-} from '../disk/disk.js';
+} from '../disk/disk.ts';
 import {
   type BatchHeader,
   batchHeaderBytes,
   isPayloadWhole,
   readBatchHeader,
   toSectors,
-} from './batch.js';
-import { segmentPath } from './segment-files.js';
-import { decodeSegmentHeader, type SegmentHeader, sectorBytes } from './segment-header.js';
-import { SegmentIndex, type SegmentRange } from './segment-index.js';
+} from './batch.ts';
+import { segmentPath } from './segment-files.ts';
+import { decodeSegmentHeader, type SegmentHeader, sectorBytes } from './segment-header.ts';
+import { SegmentIndex, type SegmentRange } from './segment-index.ts';
 
 /** One batch, or one sector without a batch. It covers the offsets `at` … `end`−1 in the bytes that
  * were read. */

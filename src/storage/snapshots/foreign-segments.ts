@@ -9,15 +9,15 @@
  * up to the end of its last whole batch.
  */
 
-import { assert } from '../../base/assert.js';
-import type { Entry, Index } from '../../raft/types.js';
-import { encodeEntries } from '../codecs/entry-codec.js';
-import type { CheckedDirectory } from '../disk/checked-file.js';
-import type { DiskFile, Done, ResultDone } from '../disk/disk.js';
-import { WriteBuilder } from '../segments/batch.js';
-import { segmentPath } from '../segments/segment-files.js';
-import type { LogOwner } from '../segments/segment-header.js';
-import type { SegmentRange } from '../segments/segment-index.js';
+import { assert } from '../../base/assert.ts';
+import type { Entry, Index } from '../../raft/types.ts';
+import { encodeEntries } from '../codecs/entry-codec.ts';
+import type { CheckedDirectory } from '../disk/checked-file.ts';
+import type { DiskFile, Done, ResultDone } from '../disk/disk.ts';
+import { WriteBuilder } from '../segments/batch.ts';
+import { segmentPath } from '../segments/segment-files.ts';
+import type { LogOwner } from '../segments/segment-header.ts';
+import type { SegmentRange } from '../segments/segment-index.ts';
 
 /** Where the entries are written, and what is there already. */
 export interface ForeignTarget {

@@ -10,23 +10,23 @@
  */
 
 import * as v from 'valibot';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { pageBytes } from '../../base/encoding/packed-pages.js';
-import { counter, label, type Schema } from '../../base/encoding/schemas.js';
-import { frameBytesMax } from '../../base/limits.js';
-import type { Entry, Index } from '../../raft/types.js';
-import { logBase } from '../codecs/configuration-codec.js';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import { pageBytes } from '../../base/encoding/packed-pages.ts';
+import { counter, label, type Schema } from '../../base/encoding/schemas.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import type { Entry, Index } from '../../raft/types.ts';
+import { logBase } from '../codecs/configuration-codec.ts';
 import {
   clusterIdBytesMax,
   type SnapshotHeader,
   storeFormatBytesMax,
-} from '../codecs/snapshot-codec.js';
+} from '../codecs/snapshot-codec.ts';
 import {
   type CheckedDirectory,
   type CheckedDone,
   readChecked,
   writeChecked,
-} from '../disk/checked-file.js';
+} from '../disk/checked-file.ts';
 import {
   type Disk,
   type DiskError,
@@ -39,26 +39,26 @@ import {
   type Step,
   stepsOf,
   withFile,
-} from '../disk/disk.js';
+} from '../disk/disk.ts';
 import {
   archivedSegments,
   foreignSegments,
   foreignSegmentsFrom,
   isForeign,
   loadManifest,
-} from '../segments/manifest.js';
-import { readWhole, segmentPath } from '../segments/segment-files.js';
-import { decodeSegmentHeader, type LogOwner } from '../segments/segment-header.js';
-import type { SegmentRange } from '../segments/segment-index.js';
-import { scanSegment } from '../segments/segment-scan.js';
-import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.js';
-import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
+} from '../segments/manifest.ts';
+import { readWhole, segmentPath } from '../segments/segment-files.ts';
+import { decodeSegmentHeader, type LogOwner } from '../segments/segment-header.ts';
+import type { SegmentRange } from '../segments/segment-index.ts';
+import { scanSegment } from '../segments/segment-scan.ts';
+import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.ts';
+import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.ts';
 import {
   type IncomingSnapshot,
   pagesWriteBytesMax,
   type SnapshotOffer,
   waitingBytesMax,
-} from './snapshot-store.js';
+} from './snapshot-store.ts';
 
 /** Name of the snapshot's file in the directory `incoming`. */
 export const incomingSnapshotName = 'snapshot';

@@ -12,27 +12,27 @@
  * `openWal` opens the old log; after it, the new log (log-reset.ts).
  */
 
-import type { HardState, Index, LogBase } from '../../raft/types.js';
-import type { CheckedDirectory } from '../disk/checked-file.js';
-import { type Done, inSequence, type Step } from '../disk/disk.js';
-import type { LogImage } from '../log/log-walk.js';
-import { completeWalOptions, type WalDeps, type WalOptions } from '../log/wal-options.js';
-import { type RecoveredFiles, recoverWal } from '../log/wal-recovery.js';
+import type { HardState, Index, LogBase } from '../../raft/types.ts';
+import type { CheckedDirectory } from '../disk/checked-file.ts';
+import { type Done, inSequence, type Step } from '../disk/disk.ts';
+import type { LogImage } from '../log/log-walk.ts';
+import { completeWalOptions, type WalDeps, type WalOptions } from '../log/wal-options.ts';
+import { type RecoveredFiles, recoverWal } from '../log/wal-recovery.ts';
 import {
   firstManifest,
   foreignSegmentsFrom,
   type Manifest,
   saveManifest,
-} from '../segments/manifest.js';
-import { segmentIdOf } from '../segments/segment-header.js';
-import type { SegmentRange } from '../segments/segment-index.js';
+} from '../segments/manifest.ts';
+import { segmentIdOf } from '../segments/segment-header.ts';
+import type { SegmentRange } from '../segments/segment-index.ts';
 import {
   type IncomingState,
   incomingDirectory,
   incomingSnapshotName,
   loadIncoming,
-} from './incoming-files.js';
-import { snapshotName, snapshotsDirectory, storeFileName } from './snapshot-files.js';
+} from './incoming-files.ts';
+import { snapshotName, snapshotsDirectory, storeFileName } from './snapshot-files.ts';
 
 /**
  * Installs the complete incoming snapshot of the data directory `directory`. The log may be opened

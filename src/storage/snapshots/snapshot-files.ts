@@ -6,12 +6,12 @@
  * Invariant: a snapshot has its name only when all of it is on disk.
  */
 
-import { encode } from '../../base/encoding/format.js';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import type { Log } from '../../base/log.js';
-import { StoreDamageError } from '../../base/store.js';
-import type { Index } from '../../raft/types.js';
-import { encodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
+import { encode } from '../../base/encoding/format.ts';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import type { Log } from '../../base/log.ts';
+import { StoreDamageError } from '../../base/store.ts';
+import type { Index } from '../../raft/types.ts';
+import { encodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.ts';
 import {
   type Checksum,
   type Disk,
@@ -22,17 +22,17 @@ import {
   type Step,
   stepsOf,
   TaskQueue,
-} from '../disk/disk.js';
-import { createFile } from '../segments/segment-files.js';
-import { dropIncoming } from './incoming-files.js';
-import { FrameChain, frameKind, snapshotCounts, snapshotFile } from './snapshot-format.js';
+} from '../disk/disk.ts';
+import { createFile } from '../segments/segment-files.ts';
+import { dropIncoming } from './incoming-files.ts';
+import { FrameChain, frameKind, snapshotCounts, snapshotFile } from './snapshot-format.ts';
 import {
   type Admit,
   type ReadSnapshot,
   readSnapshot,
   type SnapshotReadDeps,
-} from './snapshot-reader.js';
-import type { ChunkSource, SnapshotSink, SnapshotStore, Spool } from './snapshot-store.js';
+} from './snapshot-reader.ts';
+import type { ChunkSource, SnapshotSink, SnapshotStore, Spool } from './snapshot-store.ts';
 
 /** Name of the snapshots' directory within the data directory. */
 export const snapshotsDirectory = 'snapshots';

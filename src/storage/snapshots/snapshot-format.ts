@@ -10,12 +10,12 @@
  *     end       payload: chunks u64 · bytes of their payloads u64 · rows u64
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { record, u64, type ValueOf } from '../../base/encoding/format.js';
-import { chunkBytesMax } from '../../state/snapshots/state-codec.js';
-import { snapshotHeaderBytesMax } from '../codecs/snapshot-codec.js';
-import type { Checksum } from '../disk/disk.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { record, u64, type ValueOf } from '../../base/encoding/format.ts';
+import { chunkBytesMax } from '../../state/snapshots/state-codec.ts';
+import { snapshotHeaderBytesMax } from '../codecs/snapshot-codec.ts';
+import type { Checksum } from '../disk/disk.ts';
 
 /** The format that this code writes and reads, for snapshots and backups. */
 const format = 3;

@@ -4,11 +4,11 @@
  * about the others. Memory: one frame, and what is read ahead.
  */
 
-import { decode } from '../../base/encoding/format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { StoreDamageError } from '../../base/store.js';
-import { decodeRows } from '../../state/snapshots/state-codec.js';
-import { decodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
+import { decode } from '../../base/encoding/format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { StoreDamageError } from '../../base/store.ts';
+import { decodeRows } from '../../state/snapshots/state-codec.ts';
+import { decodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.ts';
 import {
   type Checksum,
   type Disk,
@@ -17,7 +17,7 @@ import {
   type FileReader,
   type ResultDone,
   readFile,
-} from '../disk/disk.js';
+} from '../disk/disk.ts';
 import {
   FrameChain,
   type FramedFile,
@@ -30,8 +30,8 @@ import {
   snapshotCounts,
   snapshotFile,
   validatePreamble,
-} from './snapshot-format.js';
-import type { SnapshotSink } from './snapshot-store.js';
+} from './snapshot-format.ts';
+import type { SnapshotSink } from './snapshot-store.ts';
 
 /** How much is read ahead, bytes: eight chunks of the usual size. On a busy machine, each read
  * waits milliseconds for a thread and then for the event loop, so small reads are slow. Processing

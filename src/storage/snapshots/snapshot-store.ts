@@ -3,10 +3,10 @@
  * over a `Disk`. Chunks are only bytes here; state/snapshots/state-codec.ts defines their content.
  */
 
-import type { Entry, Index } from '../../raft/types.js';
-import type { StateChunks } from '../../state/snapshots/state-codec.js';
-import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
-import type { Done } from '../disk/disk.js';
+import type { Entry, Index } from '../../raft/types.ts';
+import type { StateChunks } from '../../state/snapshots/state-codec.ts';
+import type { SnapshotHeader } from '../codecs/snapshot-codec.ts';
+import type { Done } from '../disk/disk.ts';
 
 /** How many bytes of an incoming snapshot may be queued for the disk, and so the most that is
  * written at once. The limit covers the flow-control window of a correct sender, a frame with the

@@ -7,8 +7,8 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { QuorateError, unlessThrown } from '../../base/errors.js';
-import { loadAddon } from './lmdb-file.js';
+import { QuorateError, unlessThrown } from '../../base/errors.ts';
+import { loadAddon } from './lmdb-file.ts';
 
 /** The key of a global function that unpacks the addon and returns its path. Only the
  * single-executable build defines that function. */

@@ -9,12 +9,12 @@
 
 import { closeSync, openSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
-import { type Gap, gapHeadBytes, packPages, pageBytes } from '../../base/encoding/packed-pages.js';
-import type { StoreError, StoreView } from '../../base/store.js';
-import type { StoreImage } from '../../base/store-image.js';
-import { damageIn, fileVersion, gapInPage, headersAt, readFreePages } from './lmdb-pages.js';
-import { storeError, toThrow } from './store-error.js';
-import { verifyFile } from './verifier.js';
+import { type Gap, gapHeadBytes, packPages, pageBytes } from '../../base/encoding/packed-pages.ts';
+import type { StoreError, StoreView } from '../../base/store.ts';
+import type { StoreImage } from '../../base/store-image.ts';
+import { damageIn, fileVersion, gapInPage, headersAt, readFreePages } from './lmdb-pages.ts';
+import { storeError, toThrow } from './store-error.ts';
+import { verifyFile } from './verifier.ts';
 
 /** The version of what Quorate puts into LMDB: records, the trie of rows, and the rows of a
  * checkpoint. Raise it with any change that needs a migration of the store. */

@@ -7,8 +7,8 @@
  */
 
 import * as fs from 'node:fs';
-import { pageBytes } from '../../base/encoding/packed-pages.js';
-import type { LmdbFile } from './lmdb-file.js';
+import { pageBytes } from '../../base/encoding/packed-pages.ts';
+import type { LmdbFile } from './lmdb-file.ts';
 
 const zeros = new Uint8Array(256 * pageBytes);
 

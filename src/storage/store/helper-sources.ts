@@ -4,7 +4,7 @@
  * the single executable has no files from which the scripts could be loaded.
  */
 
-import { bundledScript } from './bundled-script.js';
+import { bundledScript } from './bundled-script.ts';
 
 /** Returns writer-main.ts, bundled with its imports into one script. */
 export function writerSource(): string {

@@ -10,10 +10,10 @@
 import { writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
-import { pageBytes } from '../../base/encoding/packed-pages.js';
-import type { StoreDamageError } from '../../base/store.js';
-import { damageIn } from './lmdb-pages.js';
-import { toThrow } from './store-error.js';
+import { pageBytes } from '../../base/encoding/packed-pages.ts';
+import type { StoreDamageError } from '../../base/store.ts';
+import { damageIn } from './lmdb-pages.ts';
+import { toThrow } from './store-error.ts';
 
 /** Most read transactions that may be open at once. All views that are opened between the same two
  * writes share one transaction. */

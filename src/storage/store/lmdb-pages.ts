@@ -6,8 +6,8 @@
  */
 
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { type Gap, pageBytes } from '../../base/encoding/packed-pages.js';
-import { StoreDamageError } from '../../base/store.js';
+import { type Gap, pageBytes } from '../../base/encoding/packed-pages.ts';
+import { StoreDamageError } from '../../base/store.ts';
 
 /** The version of LMDB's file format (MDB_DATA_VERSION). */
 export const fileVersion = 2;

@@ -8,7 +8,7 @@
 
 import { statfs } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { assert } from '../../base/assert.js';
+import { assert } from '../../base/assert.ts';
 import type {
   RowChanges,
   Scan,
@@ -16,29 +16,29 @@ import type {
   StoreError,
   StoreRoom,
   StoreView,
-} from '../../base/store.js';
-import type { StoreImage, StoreInFile } from '../../base/store-image.js';
-import { isOutOfSpace } from '../disk/disk.js';
-import { addonPath } from './addon-path.js';
-import { FileImage, storeFormat } from './file-image.js';
-import { tailBytesOf } from './file-tail.js';
-import { LmdbFile, loadAddon } from './lmdb-file.js';
-import { addTo } from './record-totals.js';
-import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.js';
-import { Snapshot } from './snapshot.js';
-import { StartCount } from './start-count.js';
-import { storeError, toThrow } from './store-error.js';
-import { currentFile, openToRead, removeLink, storeCapacityBytes } from './store-files.js';
-import type { SharedFile } from './store-writer.js';
+} from '../../base/store.ts';
+import type { StoreImage, StoreInFile } from '../../base/store-image.ts';
+import { isOutOfSpace } from '../disk/disk.ts';
+import { addonPath } from './addon-path.ts';
+import { FileImage, storeFormat } from './file-image.ts';
+import { tailBytesOf } from './file-tail.ts';
+import { LmdbFile, loadAddon } from './lmdb-file.ts';
+import { addTo } from './record-totals.ts';
+import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.ts';
+import { Snapshot } from './snapshot.ts';
+import { StartCount } from './start-count.ts';
+import { storeError, toThrow } from './store-error.ts';
+import { currentFile, openToRead, removeLink, storeCapacityBytes } from './store-files.ts';
+import type { SharedFile } from './store-writer.ts';
 import {
   noProgress,
   type Progress,
   type VerifyOptions,
   verifyStore,
   withVerifier,
-} from './verifier.js';
-import { encodeChunks } from './write-chunks.js';
-import { WriterThread } from './writer-thread.js';
+} from './verifier.ts';
+import { encodeChunks } from './write-chunks.ts';
+import { WriterThread } from './writer-thread.ts';
 
 const closed: StoreError = { code: 'ABORT_ERR', message: 'the store is closed; try again' };
 

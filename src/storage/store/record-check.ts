@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { RowVisitor } from './lmdb-pages.js';
+import type { RowVisitor } from './lmdb-pages.ts';
 import {
   checksumOf,
   headerBytes,
@@ -19,8 +19,8 @@ import {
   recordKind,
   totalsKey,
   wordAt,
-} from './record-cursor.js';
-import { addTo, decodeTotals, isSameTally, type Tally, type Totals } from './record-totals.js';
+} from './record-cursor.ts';
+import { addTo, decodeTotals, isSameTally, type Tally, type Totals } from './record-totals.ts';
 
 /** A long value, as far as its pieces have been seen. */
 interface LongValue {

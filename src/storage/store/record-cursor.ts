@@ -16,9 +16,9 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { ValueUse } from '../../base/store.js';
-import { byteAt } from '../../base/text/byte-text.js';
-import type { RawCursor } from './lmdb-file.js';
+import type { ValueUse } from '../../base/store.ts';
+import { byteAt } from '../../base/text/byte-text.ts';
+import type { RawCursor } from './lmdb-file.ts';
 
 /** The length of each piece of a long value but the last, bytes: a page without its header. */
 export const pieceBytes = 4072;

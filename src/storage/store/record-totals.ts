@@ -4,7 +4,7 @@
  * sum shows that.
  */
 
-import { type RecordCursor, totalsKey } from './record-cursor.js';
+import { type RecordCursor, totalsKey } from './record-cursor.ts';
 
 /** The count and the checksum sum of a set of records, or the difference between two such sets. */
 export interface Tally {

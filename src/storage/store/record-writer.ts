@@ -3,7 +3,7 @@
  * (record-cursor.ts). It verifies each record that it builds on, so it never hides damage.
  */
 
-import type { LmdbFile, RawWriter } from './lmdb-file.js';
+import type { LmdbFile, RawWriter } from './lmdb-file.ts';
 import {
   checksumOf,
   headerBytes,
@@ -14,8 +14,8 @@ import {
   RecordCursor,
   recordKind,
   totalsKey,
-} from './record-cursor.js';
-import { addTo, encodeTotals, readTotals, type Totals } from './record-totals.js';
+} from './record-cursor.ts';
+import { addTo, encodeTotals, readTotals, type Totals } from './record-totals.ts';
 
 /** Called for each changed record, with the changes in the count of records and in the sum of their
  * checksums. `value` is null if the record was removed. */

@@ -8,9 +8,9 @@
  * A key that is shorter than a segment is simply one record in the root.
  */
 
-import type { Scan } from '../../base/store.js';
-import type { RecordCursor } from './record-cursor.js';
-import type { RecordWriter } from './record-writer.js';
+import type { Scan } from '../../base/store.ts';
+import type { RecordCursor } from './record-cursor.ts';
+import type { RecordWriter } from './record-writer.ts';
 
 /** The length of the segments into which a long key is cut, bytes. An inner page of LMDB still
  * holds four keys of this length. */

@@ -2,7 +2,7 @@
  * Decides when a store's file is replaced by a copy without its free pages.
  */
 
-import { pageBytes } from '../../base/encoding/packed-pages.js';
+import { pageBytes } from '../../base/encoding/packed-pages.ts';
 
 /** A file with fewer bytes of free pages than this is never worth shrinking. */
 const freeBytesMin = 4 * 1024 * 1024;

@@ -3,12 +3,12 @@
  * writes. The transaction ends when its last user has released it.
  */
 
-import { assert } from '../../base/assert.js';
-import type { RowReader, Scan, StoreView } from '../../base/store.js';
-import type { LmdbFile } from './lmdb-file.js';
-import { RecordCursor } from './record-cursor.js';
-import { readTotals } from './record-totals.js';
-import { getRow, scanRows } from './row-trie.js';
+import { assert } from '../../base/assert.ts';
+import type { RowReader, Scan, StoreView } from '../../base/store.ts';
+import type { LmdbFile } from './lmdb-file.ts';
+import { RecordCursor } from './record-cursor.ts';
+import { readTotals } from './record-totals.ts';
+import { getRow, scanRows } from './row-trie.ts';
 
 /** Matches a character above U+00FF, which no key contains. LMDB would get only the character's low
  * byte, and its wrong answer would look like damage. A bad key in a read must not make a server

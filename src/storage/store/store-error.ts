@@ -2,7 +2,7 @@
  * Errors of the store as exceptions, and as data that can pass between threads and processes.
  */
 
-import { StoreDamageError, type StoreError } from '../../base/store.js';
+import { StoreDamageError, type StoreError } from '../../base/store.ts';
 
 /** Converts an exception to plain data, which can be sent to another thread or process. */
 export function storeError(thrown: unknown): StoreError {

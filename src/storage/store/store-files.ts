@@ -15,9 +15,9 @@
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { LmdbFile, lockFileBytes } from './lmdb-file.js';
-import { checkBeforeOpening } from './lmdb-pages.js';
-import { initializeRecords } from './record-writer.js';
+import { LmdbFile, lockFileBytes } from './lmdb-file.ts';
+import { checkBeforeOpening } from './lmdb-pages.ts';
+import { initializeRecords } from './record-writer.ts';
 
 /** Address space that a file may fill before LMDB maps it a second time. It costs no memory. */
 const mapBytesUsual = 64 * 2 ** 30;

@@ -9,18 +9,18 @@
 
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
-import { pageBytes } from '../../base/encoding/packed-pages.js';
-import { PackedRows } from '../../base/encoding/packed-rows.js';
-import type { RowChange, RowChanges } from '../../base/store.js';
-import { isOutOfSpace } from '../disk/disk.js';
-import { resizeTail, tailBytesOf } from './file-tail.js';
-import type { LmdbFile } from './lmdb-file.js';
-import { checkBeforeOpening } from './lmdb-pages.js';
-import { RecordCursor, totalsKey } from './record-cursor.js';
-import { addTo, isSameTally, readTotals, type Tally, walkRecords } from './record-totals.js';
-import { changeRecords, type RecordWriter } from './record-writer.js';
-import { putRow, removeRow } from './row-trie.js';
-import { storeError, toThrow } from './store-error.js';
+import { pageBytes } from '../../base/encoding/packed-pages.ts';
+import { PackedRows } from '../../base/encoding/packed-rows.ts';
+import type { RowChange, RowChanges } from '../../base/store.ts';
+import { isOutOfSpace } from '../disk/disk.ts';
+import { resizeTail, tailBytesOf } from './file-tail.ts';
+import type { LmdbFile } from './lmdb-file.ts';
+import { checkBeforeOpening } from './lmdb-pages.ts';
+import { RecordCursor, totalsKey } from './record-cursor.ts';
+import { addTo, isSameTally, readTotals, type Tally, walkRecords } from './record-totals.ts';
+import { changeRecords, type RecordWriter } from './record-writer.ts';
+import { putRow, removeRow } from './row-trie.ts';
+import { storeError, toThrow } from './store-error.ts';
 import {
   createNewFile,
   currentFile,
@@ -31,7 +31,7 @@ import {
   removeLeftovers,
   removeLink,
   syncDirectory,
-} from './store-files.js';
+} from './store-files.ts';
 
 /** How much is copied in one step when the file is shrunk, bytes. A write waits for at most one
  * such slice, which takes some tens of milliseconds. */

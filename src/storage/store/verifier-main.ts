@@ -4,14 +4,14 @@
  * starts the program.
  */
 
-import { pageBytes } from '../../base/encoding/packed-pages.js';
-import type { StoreError } from '../../base/store.js';
-import { LmdbFile, loadAddon } from './lmdb-file.js';
-import { checkPages, readHeader } from './lmdb-pages.js';
-import { RecordCheck } from './record-check.js';
-import { RecordCursor } from './record-cursor.js';
-import { addTo, readTotals, type Tally, walkRecords } from './record-totals.js';
-import { storeError } from './store-error.js';
+import { pageBytes } from '../../base/encoding/packed-pages.ts';
+import type { StoreError } from '../../base/store.ts';
+import { LmdbFile, loadAddon } from './lmdb-file.ts';
+import { checkPages, readHeader } from './lmdb-pages.ts';
+import { RecordCheck } from './record-check.ts';
+import { RecordCursor } from './record-cursor.ts';
+import { addTo, readTotals, type Tally, walkRecords } from './record-totals.ts';
+import { storeError } from './store-error.ts';
 
 /** Asks to check about `bytesMax` of a file. Nobody may change what is checked meanwhile. */
 export interface SliceRequest {

@@ -11,15 +11,15 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StoreError } from '../../base/store.js';
-import { addonPath } from './addon-path.js';
-import { verifierSource } from './helper-sources.js';
-import { damageIn } from './lmdb-pages.js';
-import { totalsKey } from './record-cursor.js';
-import { addTo, isSameTally, type Tally } from './record-totals.js';
-import { storeError, toThrow } from './store-error.js';
-import { currentFile } from './store-files.js';
-import type { Slice, SliceRequest, SliceResponse } from './verifier-main.js';
+import type { StoreError } from '../../base/store.ts';
+import { addonPath } from './addon-path.ts';
+import { verifierSource } from './helper-sources.ts';
+import { damageIn } from './lmdb-pages.ts';
+import { totalsKey } from './record-cursor.ts';
+import { addTo, isSameTally, type Tally } from './record-totals.ts';
+import { storeError, toThrow } from './store-error.ts';
+import { currentFile } from './store-files.ts';
+import type { Slice, SliceRequest, SliceResponse } from './verifier-main.ts';
 
 /** How much is verified in one step, bytes. A write to the store waits for at most one such slice,
  * which takes 5 to 30 ms. */

@@ -3,10 +3,10 @@
  * transferred to that thread without a copy.
  */
 
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.js';
-import type { RowChange, RowChanges } from '../../base/store.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.ts';
+import type { RowChange, RowChanges } from '../../base/store.ts';
 
 /** A chunk ends at this many bytes, or at `chunkRows` rows. Encoding that much blocks the event
  * loop for about 2 ms. */

@@ -4,10 +4,10 @@
  */
 
 import { parentPort, workerData } from 'node:worker_threads';
-import { freeBuffer, loadAddon } from './lmdb-file.js';
-import { storeError } from './store-error.js';
-import { StoreWriter } from './store-writer.js';
-import { buffersOf, type WriterRequest, type WriterSetup, writerState } from './writer-messages.js';
+import { freeBuffer, loadAddon } from './lmdb-file.ts';
+import { storeError } from './store-error.ts';
+import { StoreWriter } from './store-writer.ts';
+import { buffersOf, type WriterRequest, type WriterSetup, writerState } from './writer-messages.ts';
 
 const { addon, directory, state } = workerData as WriterSetup;
 let writer: StoreWriter | undefined;

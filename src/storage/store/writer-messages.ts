@@ -3,8 +3,8 @@
  * response.
  */
 
-import type { StoreError } from '../../base/store.js';
-import type { StoreWriter } from './store-writer.js';
+import type { StoreError } from '../../base/store.ts';
+import type { StoreWriter } from './store-writer.ts';
 
 /** What the thread is started with. */
 export interface WriterSetup {

@@ -11,43 +11,43 @@
 
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import { silentLog } from '../../base/log.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { silentLog } from '../../base/log.ts';
 import {
   type AskedServer,
   rebuildError,
   rebuildLosses,
   type Survivor,
   votingMembers,
-} from '../../cluster/bootstrap/rules/quorum-loss.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
+} from '../../cluster/bootstrap/rules/quorum-loss.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import {
   directoryAt,
   lockDataDirectory,
   makeDirectory,
   settleSwitch,
-} from '../../server/data-directory/directory-access.js';
-import { storeName } from '../../server/data-directory/snapshots.js';
-import { migrateDirectory } from '../../server/migrations/migrate-directory.js';
-import { loadAddressBook } from '../../storage/directory/directory-files.js';
-import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
-import { isOutOfSpace } from '../../storage/disk/disk.js';
-import { diskErrorOf } from '../../storage/disk/disk-errors.js';
-import { newestConfiguration } from '../../storage/log/log-store.js';
+} from '../../server/data-directory/directory-access.ts';
+import { storeName } from '../../server/data-directory/snapshots.ts';
+import { migrateDirectory } from '../../server/migrations/migrate-directory.ts';
+import { loadAddressBook } from '../../storage/directory/directory-files.ts';
+import type { DirectoryLock } from '../../storage/directory/directory-lock.ts';
+import { isOutOfSpace } from '../../storage/disk/disk.ts';
+import { diskErrorOf } from '../../storage/disk/disk-errors.ts';
+import { newestConfiguration } from '../../storage/log/log-store.ts';
 import {
   asideDirectory,
   commitSwitch,
   switchPaths,
-} from '../../storage/offline/directory-switch.js';
-import type { VerifyOptions } from '../../storage/store/verifier.js';
-import { peerIdOfKey } from '../../transport/libp2p/peer-key.js';
-import { memberIdentity, openStoppedLog, withMigratedDirectory } from '../stopped-directory.js';
-import { temporaryPath } from '../temporary-path.js';
-import { validateStore } from '../verify/verify.js';
-import type { Reported } from './backup.js';
-import { restoreBackup } from './restore-backup.js';
-import { saveLocked } from './stopped-backup.js';
+} from '../../storage/offline/directory-switch.ts';
+import type { VerifyOptions } from '../../storage/store/verifier.ts';
+import { peerIdOfKey } from '../../transport/libp2p/peer-key.ts';
+import { memberIdentity, openStoppedLog, withMigratedDirectory } from '../stopped-directory.ts';
+import { temporaryPath } from '../temporary-path.ts';
+import { validateStore } from '../verify/verify.ts';
+import type { Reported } from './backup.ts';
+import { restoreBackup } from './restore-backup.ts';
+import { saveLocked } from './stopped-backup.ts';
 
 /** The status of another server, as the client library returns it. */
 export type AnsweredStatus = Pick<

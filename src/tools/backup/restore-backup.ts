@@ -12,38 +12,38 @@
 
 import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
-import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import { revisionSkippedMax } from '../../base/limits.js';
-import type { Store } from '../../base/store.js';
-import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.js';
-import type { Index, ReplacedCluster } from '../../raft/types.js';
-import { bootstrapAlone, randomHex, sha256 } from '../../server/data-directory/bootstrap.js';
+import type { EtcdSummary } from '../../api/etcd/files/etcd-file.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { revisionSkippedMax } from '../../base/limits.ts';
+import type { Store } from '../../base/store.ts';
+import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.ts';
+import type { Index, ReplacedCluster } from '../../raft/types.ts';
+import { bootstrapAlone, randomHex, sha256 } from '../../server/data-directory/bootstrap.ts';
 import {
   directoryAt,
   lockStopped,
   makeDirectory,
-} from '../../server/data-directory/directory-access.js';
-import { segmentBytesFor } from '../../server/data-directory/segment-bytes.js';
-import { closedMarkName } from '../../server/secret/closed-mark.js';
-import { readConfig } from '../../server/settings/config.js';
-import { clusterNameDefault } from '../../server/settings/settings.js';
-import type { Machine } from '../../state/machine.js';
+} from '../../server/data-directory/directory-access.ts';
+import { segmentBytesFor } from '../../server/data-directory/segment-bytes.ts';
+import { closedMarkName } from '../../server/secret/closed-mark.ts';
+import { readConfig } from '../../server/settings/config.ts';
+import { clusterNameDefault } from '../../server/settings/settings.ts';
+import type { Machine } from '../../state/machine.ts';
 import {
   bumpedFloor,
   floorAt,
   numbersBehind,
   replacedBy,
   rowsForNewCluster,
-} from '../../state/new-cluster.js';
-import { StateChunks } from '../../state/snapshots/state-codec.js';
-import { isOfLock } from '../../storage/directory/directory-lock.js';
-import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.js';
-import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.js';
-import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.js';
-import { ImportRows } from '../migrate/import-rows.js';
-import { withTemporaryStore } from '../temporary-store.js';
-import { type BackupSummary, type Reported, readWhole, withMigratedBackup } from './backup.js';
+} from '../../state/new-cluster.ts';
+import { StateChunks } from '../../state/snapshots/state-codec.ts';
+import { isOfLock } from '../../storage/directory/directory-lock.ts';
+import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.ts';
+import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.ts';
+import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.ts';
+import { ImportRows } from '../migrate/import-rows.ts';
+import { withTemporaryStore } from '../temporary-store.ts';
+import { type BackupSummary, type Reported, readWhole, withMigratedBackup } from './backup.ts';
 
 /** The names that a data directory may contain, besides our lock, and still count as empty. The
  * file system creates `lost+found` itself. In the image and the Debian package, the account's own

@@ -5,10 +5,10 @@
 
 import { randomBytes } from 'node:crypto';
 import * as path from 'node:path';
-import { NodeDisk } from '../../storage/disk/node-disk.js';
-import { type Output, writeOutput } from '../../storage/offline/output-file.js';
-import { temporarySuffix } from '../../storage/segments/segment-files.js';
-import { temporaryPath } from '../temporary-path.js';
+import { NodeDisk } from '../../storage/disk/node-disk.ts';
+import { type Output, writeOutput } from '../../storage/offline/output-file.ts';
+import { temporarySuffix } from '../../storage/segments/segment-files.ts';
+import { temporaryPath } from '../temporary-path.ts';
 
 /** Writes a local file with `writeOutput`, first under a temporary name. Ctrl-C leaves no
  * incomplete file. */

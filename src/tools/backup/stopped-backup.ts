@@ -8,27 +8,27 @@
  */
 
 import { dirname, resolve } from 'node:path';
-import { QuorateError } from '../../base/errors.js';
-import { silentLog } from '../../base/log.js';
-import { nodeClock } from '../../base/node-clock.js';
-import { Applier } from '../../replica/consensus/applier.js';
-import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
+import { QuorateError } from '../../base/errors.ts';
+import { silentLog } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import { Applier } from '../../replica/consensus/applier.ts';
+import { closeOpened, type OpenedLog } from '../../replica/data-directory.ts';
 import {
   encodeState,
   OutgoingSnapshot,
   type TransferPart,
-} from '../../replica/snapshots/outgoing-snapshot.js';
-import { lockDataDirectory } from '../../server/data-directory/directory-access.js';
-import { withState } from '../../server/data-directory/snapshots.js';
-import { programVersion } from '../../server/program-version.js';
-import type { Machine } from '../../state/machine.js';
-import { machineVersions } from '../../state/versions.js';
+} from '../../replica/snapshots/outgoing-snapshot.ts';
+import { lockDataDirectory } from '../../server/data-directory/directory-access.ts';
+import { withState } from '../../server/data-directory/snapshots.ts';
+import { programVersion } from '../../server/program-version.ts';
+import type { Machine } from '../../state/machine.ts';
+import { machineVersions } from '../../state/versions.ts';
 import {
   isLastPart,
   type TransferPart as Part,
-} from '../../transport/messages/transfer-position.js';
-import { memberIdentity, openStoppedLog, withMigratedDirectory } from '../stopped-directory.js';
-import { type BackupSummary, type Reported, saveBackup } from './backup.js';
+} from '../../transport/messages/transfer-position.ts';
+import { memberIdentity, openStoppedLog, withMigratedDirectory } from '../stopped-directory.ts';
+import { type BackupSummary, type Reported, saveBackup } from './backup.ts';
 
 /** The size of the parts in which the data directory is read for a backup, bytes. */
 const partBytes = 1024 * 1024;

@@ -3,11 +3,11 @@
  * run the same version and are healthy.
  */
 
-import { expirySoonMillis } from '../../proto/client/certificate-expiry.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
-import { programVersion } from '../../server/program-version.js';
-import { type Finding, finding } from './finding.js';
+import { expirySoonMillis } from '../../proto/client/certificate-expiry.ts';
+import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.ts';
+import { programVersion } from '../../server/program-version.ts';
+import { type Finding, finding } from './finding.ts';
 
 /** A larger difference between the clocks of two servers is reported as a problem, milliseconds.
  * The servers also warn about such a difference. */

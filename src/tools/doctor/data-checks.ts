@@ -3,10 +3,10 @@
  * running server, and change nothing.
  */
 
-import { directoryAt } from '../../server/data-directory/directory-access.js';
-import { olderFormatOf, peekIdentity } from '../../server/migrations/migrate-directory.js';
-import { addonPath } from '../../storage/store/addon-path.js';
-import { type Finding, finding } from './finding.js';
+import { directoryAt } from '../../server/data-directory/directory-access.ts';
+import { olderFormatOf, peekIdentity } from '../../server/migrations/migrate-directory.ts';
+import { addonPath } from '../../storage/store/addon-path.ts';
+import { type Finding, finding } from './finding.ts';
 
 /** Checks that this system can load the storage engine. */
 export function checkEngine(load = addonPath): Finding {

@@ -2,18 +2,18 @@
  * `quorate doctor`: runs all checks, with the settings that `quorate start` would use.
  */
 
-import { formatAddress } from '../../base/encoding/addresses.js';
-import { silentLog } from '../../base/log.js';
-import { sourceMillisMax } from '../../cluster/discovery/seeds.js';
-import { localAddress, statusOf } from '../../server/remote-status.js';
-import { ServerSecret } from '../../server/secret/server-secret.js';
-import { type RawConfig, readConfig, type ServerConfig } from '../../server/settings/config.js';
-import { certificatesOf } from '../../server/settings/http-settings.js';
-import { seedSources } from '../../server/settings/seed-sources.js';
-import { readSaslUsers } from '../../server/settings/zookeeper-settings.js';
-import { type Answer, checkCluster } from './cluster-checks.js';
-import { checkEngine, checkFormat } from './data-checks.js';
-import { type Finding, finding } from './finding.js';
+import { formatAddress } from '../../base/encoding/addresses.ts';
+import { silentLog } from '../../base/log.ts';
+import { sourceMillisMax } from '../../cluster/discovery/seeds.ts';
+import { localAddress, statusOf } from '../../server/remote-status.ts';
+import { ServerSecret } from '../../server/secret/server-secret.ts';
+import { type RawConfig, readConfig, type ServerConfig } from '../../server/settings/config.ts';
+import { certificatesOf } from '../../server/settings/http-settings.ts';
+import { seedSources } from '../../server/settings/seed-sources.ts';
+import { readSaslUsers } from '../../server/settings/zookeeper-settings.ts';
+import { type Answer, checkCluster } from './cluster-checks.ts';
+import { checkEngine, checkFormat } from './data-checks.ts';
+import { type Finding, finding } from './finding.ts';
 import {
   checkClock,
   checkDisk,
@@ -24,7 +24,7 @@ import {
   checkNames,
   checkSpace,
   checkVersions,
-} from './machine-checks.js';
+} from './machine-checks.ts';
 
 /** Checks this machine and the servers that the settings or `targets` name. */
 export async function* examine(

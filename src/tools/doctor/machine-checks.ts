@@ -10,21 +10,21 @@ import { existsSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { isIP } from 'node:net';
 import * as path from 'node:path';
-import { formatAddress, hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
-import { silentLog } from '../../base/log.js';
-import { mebibyte } from '../../base/text/units.js';
-import { defaultQuota, largestQuota } from '../../replica/health/state-quota.js';
-import { socketsMax } from '../../server/process/open-files.js';
-import { checkPort } from '../../server/process/port-check.js';
-import { programVersion } from '../../server/program-version.js';
-import type { ServerConfig } from '../../server/settings/config.js';
+import { formatAddress, hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
+import { silentLog } from '../../base/log.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { defaultQuota, largestQuota } from '../../replica/health/state-quota.ts';
+import { socketsMax } from '../../server/process/open-files.ts';
+import { checkPort } from '../../server/process/port-check.ts';
+import { programVersion } from '../../server/program-version.ts';
+import type { ServerConfig } from '../../server/settings/config.ts';
 import {
   availableMemory,
   memoryBudget,
   memoryBytesAdvised,
-} from '../../server/settings/memory-budget.js';
-import { type Finding, finding } from './finding.js';
-import { probeMulticast } from './multicast.js';
+} from '../../server/settings/memory-budget.ts';
+import { type Finding, finding } from './finding.ts';
+import { probeMulticast } from './multicast.ts';
 
 /** The number of disk writes that are timed, and the time limit for all of them, milliseconds. */
 const writesWanted = 50;

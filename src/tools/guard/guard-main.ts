@@ -7,8 +7,8 @@
  * command has ended by itself before.
  */
 
-import { machineMillis, type Order, type Report } from './guard-messages.js';
-import { ProcessTree } from './process-tree.js';
+import { machineMillis, type Order, type Report } from './guard-messages.ts';
+import { ProcessTree } from './process-tree.ts';
 
 /** Time between two checks whether the processes of a command have ended, milliseconds. */
 const pollMillis = 20;

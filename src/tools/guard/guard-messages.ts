@@ -3,7 +3,7 @@
  * so a message that arrives late cannot give a command more time.
  */
 
-import type { CommandIdentity } from './process-tree.js';
+import type { CommandIdentity } from './process-tree.ts';
 
 /** All that the guard must know of a command. Each order replaces the last one for its id. */
 export interface Order extends CommandIdentity {

@@ -3,7 +3,7 @@
  * script, so that a guard also starts after an upgrade has deleted the files of this version.
  */
 
-import { bundledScript } from '../../storage/store/bundled-script.js';
+import { bundledScript } from '../../storage/store/bundled-script.ts';
 
 /** Returns guard-main.ts, bundled with its imports into one script. */
 export function guardSource(): string {

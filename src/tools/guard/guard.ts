@@ -6,10 +6,10 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { CommandError } from '../../base/errors.js';
-import { machineMillis, type Order, type Report } from './guard-messages.js';
-import { guardSource } from './guard-source.js';
-import { idsVariable, ProcessTree } from './process-tree.js';
+import { CommandError } from '../../base/errors.ts';
+import { machineMillis, type Order, type Report } from './guard-messages.ts';
+import { guardSource } from './guard-source.ts';
+import { idsVariable, ProcessTree } from './process-tree.ts';
 
 /** A command that has no report yet. */
 interface Watched {

@@ -7,7 +7,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { unlessThrown } from '../../base/errors.js';
+import { unlessThrown } from '../../base/errors.ts';
 
 /** The variable with the ids of all commands under which a process runs, separated by spaces. */
 export const idsVariable = 'QUORATE_COMMAND_IDS';

@@ -3,10 +3,10 @@
  * store in batches, so that the data need not fit into memory.
  */
 
-import type { Store } from '../../base/store.js';
-import { mebibyte } from '../../base/text/units.js';
-import { Rows } from '../../state/rows/rows.js';
-import { promised } from '../../storage/disk/disk-errors.js';
+import type { Store } from '../../base/store.ts';
+import { mebibyte } from '../../base/text/units.ts';
+import { Rows } from '../../state/rows/rows.ts';
+import { promised } from '../../storage/disk/disk-errors.ts';
 
 const makeSpace = 'set TMPDIR to a directory with space for the data';
 

@@ -7,27 +7,27 @@
  */
 
 import * as fs from 'node:fs';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { QuorateError } from '../../base/errors.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import { clusterIdOf } from '../../cluster/bootstrap/rules/bootstrap-record.js';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import type { Entry } from '../../raft/types.js';
-import { sha256 } from '../../server/data-directory/bootstrap.js';
-import { directoryAt, lockStopped } from '../../server/data-directory/directory-access.js';
-import { decodeCommand } from '../../state/commands/command-codec.js';
-import { decodeEntries } from '../../storage/codecs/entry-codec.js';
-import { loadBootstrap } from '../../storage/directory/directory-files.js';
-import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
-import { type Checksum, type DiskError, damageError } from '../../storage/disk/disk.js';
-import { attempted, promised } from '../../storage/disk/disk-errors.js';
-import { checkLog, type Finding } from '../../storage/offline/log-check.js';
-import { decodeSections } from '../../storage/segments/batch.js';
-import { type Manifest, manifestName, readManifest } from '../../storage/segments/manifest.js';
-import { decodeSegmentHeader } from '../../storage/segments/segment-header.js';
-import { type FoundBatch, scanSegment } from '../../storage/segments/segment-scan.js';
-import { type ListedSnapshot, listSnapshots } from '../../storage/snapshots/snapshot-files.js';
-import { admitAny } from '../../storage/snapshots/snapshot-reader.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { decodeUtf8 } from '../../base/text/utf8.ts';
+import { clusterIdOf } from '../../cluster/bootstrap/rules/bootstrap-record.ts';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import type { Entry } from '../../raft/types.ts';
+import { sha256 } from '../../server/data-directory/bootstrap.ts';
+import { directoryAt, lockStopped } from '../../server/data-directory/directory-access.ts';
+import { decodeCommand } from '../../state/commands/command-codec.ts';
+import { decodeEntries } from '../../storage/codecs/entry-codec.ts';
+import { loadBootstrap } from '../../storage/directory/directory-files.ts';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
+import { type Checksum, type DiskError, damageError } from '../../storage/disk/disk.ts';
+import { attempted, promised } from '../../storage/disk/disk-errors.ts';
+import { checkLog, type Finding } from '../../storage/offline/log-check.ts';
+import { decodeSections } from '../../storage/segments/batch.ts';
+import { type Manifest, manifestName, readManifest } from '../../storage/segments/manifest.ts';
+import { decodeSegmentHeader } from '../../storage/segments/segment-header.ts';
+import { type FoundBatch, scanSegment } from '../../storage/segments/segment-scan.ts';
+import { type ListedSnapshot, listSnapshots } from '../../storage/snapshots/snapshot-files.ts';
+import { admitAny } from '../../storage/snapshots/snapshot-reader.ts';
 
 /** One line of the output of `inspectDirectory`. Each line has a field `type`. */
 export type Row = Readonly<Record<string, unknown>>;

@@ -11,22 +11,22 @@
 
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
-import type { Index, Membership } from '../../raft/types.js';
-import { machineIn, truncatedLogAdvice } from '../../replica/checkpoints/open-state.js';
-import { misfit, type SnapshotContext } from '../../replica/consensus/restore.js';
-import { directoryAt, lockDataDirectory } from '../../server/data-directory/directory-access.js';
-import { receivedStoreFile, storeName } from '../../server/data-directory/snapshots.js';
-import { olderFormatOf } from '../../server/migrations/migrate-directory.js';
-import { machineVersions } from '../../state/versions.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
+import type { Index, Membership } from '../../raft/types.ts';
+import { machineIn, truncatedLogAdvice } from '../../replica/checkpoints/open-state.ts';
+import { misfit, type SnapshotContext } from '../../replica/consensus/restore.ts';
+import { directoryAt, lockDataDirectory } from '../../server/data-directory/directory-access.ts';
+import { receivedStoreFile, storeName } from '../../server/data-directory/snapshots.ts';
+import { olderFormatOf } from '../../server/migrations/migrate-directory.ts';
+import { machineVersions } from '../../state/versions.ts';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
 import {
   checkAddressBook,
   loadBootstrap,
   loadIdentity,
-} from '../../storage/directory/directory-files.js';
-import type { CheckedDirectory, CheckedDone } from '../../storage/disk/checked-file.js';
-import type { DiskError } from '../../storage/disk/disk.js';
-import { attempted, promised } from '../../storage/disk/disk-errors.js';
+} from '../../storage/directory/directory-files.ts';
+import type { CheckedDirectory, CheckedDone } from '../../storage/disk/checked-file.ts';
+import type { DiskError } from '../../storage/disk/disk.ts';
+import { attempted, promised } from '../../storage/disk/disk-errors.ts';
 import {
   aboutFile,
   type CheckedLog,
@@ -34,20 +34,20 @@ import {
   checkLog,
   type Finding,
   unreadableText,
-} from '../../storage/offline/log-check.js';
+} from '../../storage/offline/log-check.ts';
 import {
   type ListedSnapshot,
   listSnapshots,
   snapshotsDirectory,
-} from '../../storage/snapshots/snapshot-files.js';
-import { countingSink } from '../../storage/snapshots/snapshot-reader.js';
-import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
-import { openStore } from '../../storage/store/lmdb-store.js';
-import { storeError } from '../../storage/store/store-error.js';
-import { type VerifyOptions, verifyFile, verifyStore } from '../../storage/store/verifier.js';
-import { withMigratedDirectory } from '../stopped-directory.js';
+} from '../../storage/snapshots/snapshot-files.ts';
+import { countingSink } from '../../storage/snapshots/snapshot-reader.ts';
+import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.ts';
+import { openStore } from '../../storage/store/lmdb-store.ts';
+import { storeError } from '../../storage/store/store-error.ts';
+import { type VerifyOptions, verifyFile, verifyStore } from '../../storage/store/verifier.ts';
+import { withMigratedDirectory } from '../stopped-directory.ts';
 
-export type { Finding } from '../../storage/offline/log-check.js';
+export type { Finding } from '../../storage/offline/log-check.ts';
 
 /** The result of verifying a directory. */
 export interface VerifiedDirectory {

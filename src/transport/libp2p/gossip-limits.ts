@@ -11,9 +11,9 @@
  */
 
 import type { RPC } from '@chainsafe/libp2p-gossipsub/message';
-import type { WireError } from '../../base/encoding/wire-error.js';
-import { type Rate, TokenBucket } from '../../base/token-bucket.js';
-import { type Chunk, LengthPrefixedReader } from './streams/length-prefixed.js';
+import type { WireError } from '../../base/encoding/wire-error.ts';
+import { type Rate, TokenBucket } from '../../base/token-bucket.ts';
+import { type Chunk, LengthPrefixedReader } from './streams/length-prefixed.ts';
 
 /** Length of the prefix of each published message, bytes. Gossipsub identifies messages by their
  * hash, so without the prefix it would drop a repeated message as a duplicate. */

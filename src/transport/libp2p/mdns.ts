@@ -20,17 +20,17 @@ import { networkInterfaces } from 'node:os';
 import type { PeerDiscovery, PeerInfo, Startable } from '@libp2p/interface';
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
-import type { Clock, Timer } from '../../base/clock.js';
-import { addressList } from '../../base/encoding/address-list.js';
-import { formatAddress, parseAddress, portOf } from '../../base/encoding/addresses.js';
-import type { Log } from '../../base/log.js';
-import { addressesForRemote } from '../../proto/client/remote-view.js';
-import { fromMultiaddr, toMultiaddr } from '../network/addresses.js';
-import { canConnect, type Greeting, type Greetings, parseGreeting } from '../network/greeting.js';
-import type { PeerId } from '../transport.js';
-import { boundDnsDecoder } from './patches/dns-bounds.js';
-import { withOwnSockets } from './patches/own-sockets.js';
-import type { CompleteOptions } from './transport-options.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { addressList } from '../../base/encoding/address-list.ts';
+import { formatAddress, parseAddress, portOf } from '../../base/encoding/addresses.ts';
+import type { Log } from '../../base/log.ts';
+import { addressesForRemote } from '../../proto/client/remote-view.ts';
+import { fromMultiaddr, toMultiaddr } from '../network/addresses.ts';
+import { canConnect, type Greeting, type Greetings, parseGreeting } from '../network/greeting.ts';
+import type { PeerId } from '../transport.ts';
+import { boundDnsDecoder } from './patches/dns-bounds.ts';
+import { withOwnSockets } from './patches/own-sockets.ts';
+import type { CompleteOptions } from './transport-options.ts';
 
 /** Times of additional queries, milliseconds after the start. The package queries at the start and
  * then every ten seconds by default, but a datagram is easily lost, and a server that finds nobody

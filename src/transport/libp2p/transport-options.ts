@@ -2,14 +2,14 @@
  * The options of the libp2p transport, with units and defaults, and the rules of each channel.
  */
 
-import type { Address } from '../../base/encoding/addresses.js';
-import { frameBytesMax } from '../../base/limits.js';
-import { envelopeBytesMax } from '../messages/envelope-codec.js';
-import type { NetworkSecret } from '../network/network-secret.js';
-import { type Admission, anyAccount } from '../port/admission.js';
-import type { Certificates } from '../port/http-access.js';
-import type { Channel } from '../transport.js';
-import type { QueueRules } from './streams/stream-writer.js';
+import type { Address } from '../../base/encoding/addresses.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import { envelopeBytesMax } from '../messages/envelope-codec.ts';
+import type { NetworkSecret } from '../network/network-secret.ts';
+import { type Admission, anyAccount } from '../port/admission.ts';
+import type { Certificates } from '../port/http-access.ts';
+import type { Channel } from '../transport.ts';
+import type { QueueRules } from './streams/stream-writer.ts';
 
 const transportDefaults = {
   /** Addresses at which others dial this server, `host:port`; they replace the detected ones. Port

@@ -4,13 +4,13 @@
  */
 
 import * as v from 'valibot';
-import { line, list, validated } from '../../base/encoding/schemas.js';
-import { oneLine } from '../../base/text/one-line.js';
-import { errorForRemote, forRemote } from '../../proto/client/remote-view.js';
-import { Control } from '../../proto/generated/quorate/peer/v1/peer.js';
-import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
-import { logBase, logBaseToJson } from '../../storage/codecs/configuration-codec.js';
-import { type ControlMessage, controlSchema } from './peer-messages.js';
+import { line, list, validated } from '../../base/encoding/schemas.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import { errorForRemote, forRemote } from '../../proto/client/remote-view.ts';
+import { Control } from '../../proto/generated/quorate/peer/v1/peer.ts';
+import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.ts';
+import { logBase, logBaseToJson } from '../../storage/codecs/configuration-codec.ts';
+import { type ControlMessage, controlSchema } from './peer-messages.ts';
 
 /** Largest control message, bytes. */
 export const controlBytesMax = 256 * 1024;

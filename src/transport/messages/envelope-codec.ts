@@ -16,9 +16,9 @@ import {
   u64,
   union,
   word,
-} from '../../base/encoding/format.js';
-import { nameBytesMax, peerIdBytesMax } from '../../base/encoding/text-limits.js';
-import { frameCodec } from './frame-codec.js';
+} from '../../base/encoding/format.ts';
+import { nameBytesMax, peerIdBytesMax } from '../../base/encoding/text-limits.ts';
+import { frameCodec } from './frame-codec.ts';
 
 /** Largest data of a message after encoding, bytes: twice what Socket.IO takes from a client. */
 export const messageBytesMax = 2 * 1024 * 1024;

@@ -3,12 +3,12 @@
  * u8 · ref u64 · body.
  */
 
-import { type Format, record, rest, type UnionOf, u64, union } from '../../base/encoding/format.js';
-import { error } from '../../base/encoding/rejection-format.js';
-import { withinSize } from '../../base/encoding/schemas.js';
-import { commandBytesMax, frameBytesMax } from '../../base/limits.js';
-import { reply } from '../../state/reply-format.js';
-import { frameCodec } from './frame-codec.js';
+import { type Format, record, rest, type UnionOf, u64, union } from '../../base/encoding/format.ts';
+import { error } from '../../base/encoding/rejection-format.ts';
+import { withinSize } from '../../base/encoding/schemas.ts';
+import { commandBytesMax, frameBytesMax } from '../../base/limits.ts';
+import { reply } from '../../state/reply-format.ts';
+import { frameCodec } from './frame-codec.ts';
 
 const command: Format<Uint8Array> = {
   write: (writer, value) => rest.write(writer, withinSize(value, commandBytesMax, 'a command')),

@@ -2,10 +2,10 @@
  * Makes the codec of a binary message between servers from its format.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import type { Format } from '../../base/encoding/format.js';
-import { withinSize } from '../../base/encoding/schemas.js';
+import { ByteReader } from '../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import type { Format } from '../../base/encoding/format.ts';
+import { withinSize } from '../../base/encoding/schemas.ts';
 
 /** Encodes and decodes one kind of message between servers. Both functions throw WireError if a
  * message is too long, or not one that a correct peer could send. A decoded message may have views

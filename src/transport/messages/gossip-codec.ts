@@ -20,12 +20,12 @@ import {
   union,
   type ValueOf,
   word,
-} from '../../base/encoding/format.js';
-import { peerIdBytesMax } from '../../base/encoding/text-limits.js';
-import { isOneLine } from '../../base/text/one-line.js';
-import { frameCodec } from './frame-codec.js';
-import type { MembershipUpdate } from './member-record.js';
-import { signedRecord } from './record-codec.js';
+} from '../../base/encoding/format.ts';
+import { peerIdBytesMax } from '../../base/encoding/text-limits.ts';
+import { isOneLine } from '../../base/text/one-line.ts';
+import { frameCodec } from './frame-codec.ts';
+import type { MembershipUpdate } from './member-record.ts';
+import { signedRecord } from './record-codec.ts';
 
 /** Largest frame, bytes. */
 const gossipBytesMax = 64 * 1024;

@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot';
-import { addressBytesMax, withAddressList } from '../../base/encoding/address-list.js';
+import { addressBytesMax, withAddressList } from '../../base/encoding/address-list.ts';
 import {
   counter,
   hex,
@@ -12,8 +12,8 @@ import {
   positive,
   type Schema,
   validated,
-} from '../../base/encoding/schemas.js';
-import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
+} from '../../base/encoding/schemas.ts';
+import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
 import {
   addresses,
   decodeRare,
@@ -21,8 +21,8 @@ import {
   hexId,
   name,
   version,
-} from '../../proto/peer/rare-messages.js';
-import type { Handshake } from './handshake.js';
+} from '../../proto/peer/rare-messages.ts';
+import type { Handshake } from './handshake.ts';
 
 /** Largest handshake, bytes. The longest addresses take a third of it. */
 export const handshakeBytesMax = 8192;

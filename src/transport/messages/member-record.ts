@@ -4,16 +4,16 @@
  */
 
 import * as v from 'valibot';
-import { counter, hex, line, list, positive } from '../../base/encoding/schemas.js';
+import { counter, hex, line, list, positive } from '../../base/encoding/schemas.ts';
 import {
   backupErrorBytesMax,
   settingsBytesMax,
   zoneBytesMax,
-} from '../../base/encoding/text-limits.js';
-import { diskFitnesses, problems } from '../../proto/client/problems.js';
-import { type Tags, whyNoTags } from '../../proto/client/tags.js';
-import type { MemberRecord as WireRecord } from '../../proto/generated/quorate/peer/v1/peer.js';
-import { addresses, hexId, name, peerId, version } from '../../proto/peer/rare-messages.js';
+} from '../../base/encoding/text-limits.ts';
+import { diskFitnesses, problems } from '../../proto/client/problems.ts';
+import { type Tags, whyNoTags } from '../../proto/client/tags.ts';
+import type { MemberRecord as WireRecord } from '../../proto/generated/quorate/peer/v1/peer.ts';
+import { addresses, hexId, name, peerId, version } from '../../proto/peer/rare-messages.ts';
 
 /** The values of the setting `role`. A `follower` votes, but gives the leadership away at once. A
  * `replica` never votes. With `any`, a server may vote and lead. */

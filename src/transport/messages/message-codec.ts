@@ -5,15 +5,15 @@
  * rejected: entries with gaps, terms that fall or exceed the message's.
  */
 
-import type { ByteReader } from '../../base/encoding/byte-reader.js';
-import type { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { flag, record, u64, union } from '../../base/encoding/format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { frameBytesMax } from '../../base/limits.js';
-import type { Append, Message } from '../../raft/messages.js';
-import type { Entry } from '../../raft/types.js';
-import { decodeEntries, encodeEntry, entryHeaderBytes } from '../../storage/codecs/entry-codec.js';
-import { frameCodec } from './frame-codec.js';
+import type { ByteReader } from '../../base/encoding/byte-reader.ts';
+import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { flag, record, u64, union } from '../../base/encoding/format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import type { Append, Message } from '../../raft/messages.ts';
+import type { Entry } from '../../raft/types.ts';
+import { decodeEntries, encodeEntry, entryHeaderBytes } from '../../storage/codecs/entry-codec.ts';
+import { frameCodec } from './frame-codec.ts';
 
 /** Most entries in one append: what a leader may send and a follower will decode at once. */
 export const appendEntriesMax = 16_384;

@@ -3,16 +3,16 @@
  * messages of their method in quorate.proto.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import { unlessThrown } from '../../base/errors.js';
-import { methods } from '../../proto/client/api.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { unlessThrown } from '../../base/errors.ts';
+import { methods } from '../../proto/client/api.ts';
 import {
   type LeaderMethod,
   type OperatorRequest,
   type OperatorResponse,
   validateNames,
-} from '../../proto/client/operator-methods.js';
-import { decode, encode, type MessageType } from '../../proto/protobuf.js';
+} from '../../proto/client/operator-methods.ts';
+import { decode, encode, type MessageType } from '../../proto/protobuf.ts';
 
 /** Writes an operator's request. Its `type` is left out, because the control message around it
  * names the method. */

@@ -8,22 +8,22 @@ import {
   addressBytesMax,
   addressesMax,
   type PeerAddresses,
-} from '../../base/encoding/address-list.js';
-import { messageBytesMax } from '../../base/encoding/rejection-format.js';
+} from '../../base/encoding/address-list.ts';
+import { messageBytesMax } from '../../base/encoding/rejection-format.ts';
 import {
   counter,
   type line,
   type list,
   positive,
   type Schema,
-} from '../../base/encoding/schemas.js';
-import { nameBytesMax } from '../../base/encoding/text-limits.js';
-import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
-import { leaderMethods } from '../../proto/client/operator-methods.js';
-import { server, signedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import { hexId, name, peerId } from '../../proto/peer/rare-messages.js';
-import type { LogBase } from '../../raft/types.js';
-import { clusterRelations, startupStates } from './discovery-answers.js';
+} from '../../base/encoding/schemas.ts';
+import { nameBytesMax } from '../../base/encoding/text-limits.ts';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.ts';
+import { leaderMethods } from '../../proto/client/operator-methods.ts';
+import { server, signedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import { hexId, name, peerId } from '../../proto/peer/rare-messages.ts';
+import type { LogBase } from '../../raft/types.ts';
+import { clusterRelations, startupStates } from './discovery-answers.ts';
 
 /** A message on the channel `control`: about discovery, creating or joining a cluster, removals,
  * addresses, or a request of an operator. */

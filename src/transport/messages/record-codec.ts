@@ -5,16 +5,16 @@
  * the signature.
  */
 
-import { withAddressList } from '../../base/encoding/address-list.js';
-import type { Format } from '../../base/encoding/format.js';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { validated } from '../../base/encoding/schemas.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
-import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
-import { copyOf, encode } from '../../proto/protobuf.js';
-import { frameCodec } from './frame-codec.js';
-import { type MemberRecord, memberRecord, type SignedRecord } from './member-record.js';
+import { withAddressList } from '../../base/encoding/address-list.ts';
+import type { Format } from '../../base/encoding/format.ts';
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { validated } from '../../base/encoding/schemas.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
+import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
+import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.ts';
+import { copyOf, encode } from '../../proto/protobuf.ts';
+import { frameCodec } from './frame-codec.ts';
+import { type MemberRecord, memberRecord, type SignedRecord } from './member-record.ts';
 
 /** Largest encoded member record, without its signature, bytes. */
 export const recordBytesMax = 4096;

@@ -2,10 +2,10 @@
  * Encodes the signals that the transports of two servers exchange. peer.proto describes them.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
-import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
-import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
-import { handshakeBytesMax } from './handshake-codec.js';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
+import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.ts';
+import { handshakeBytesMax } from './handshake-codec.ts';
 
 /** A message between the transports of two servers, such as a handshake or a keepalive. Its texts
  * come from an untrusted peer, and may contain anything. */

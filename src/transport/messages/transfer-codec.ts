@@ -11,7 +11,7 @@
  * or in answer to such a field.
  */
 
-import type { ByteWriter } from '../../base/encoding/byte-writer.js';
+import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import {
   added,
   type Format,
@@ -24,18 +24,18 @@ import {
   u64,
   union,
   type ValueOf,
-} from '../../base/encoding/format.js';
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { line } from '../../base/encoding/rejection-format.js';
-import { WireError } from '../../base/encoding/wire-error.js';
-import { frameBytesMax } from '../../base/limits.js';
-import type { Entry } from '../../raft/types.js';
-import { decodeEntries, encodeEntry } from '../../storage/codecs/entry-codec.js';
+} from '../../base/encoding/format.ts';
+import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import { line } from '../../base/encoding/rejection-format.ts';
+import { WireError } from '../../base/encoding/wire-error.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import type { Entry } from '../../raft/types.ts';
+import { decodeEntries, encodeEntry } from '../../storage/codecs/entry-codec.ts';
 import {
   snapshotHeader as header,
   storeFormatBytesMax,
-} from '../../storage/codecs/snapshot-codec.js';
-import { frameCodec } from './frame-codec.js';
+} from '../../storage/codecs/snapshot-codec.ts';
+import { frameCodec } from './frame-codec.ts';
 
 const senders = list(u8, u64, 0xff, 'senders');
 

@@ -4,8 +4,8 @@
  * file.
  */
 
-import type { Index } from '../../raft/types.js';
-import type { TransferMessage } from './transfer-codec.js';
+import type { Index } from '../../raft/types.ts';
+import type { TransferMessage } from './transfer-codec.ts';
 
 /** A position in a snapshot transfer: everything before it has been transferred. */
 export interface TransferPosition {

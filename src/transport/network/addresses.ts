@@ -6,10 +6,10 @@
 
 import { isIP } from 'node:net';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { formatAddress, parseAddress } from '../../base/encoding/addresses.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import { lookUp } from './names.js';
-import { plainHost } from './socket-path.js';
+import { formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { lookUp } from './names.ts';
+import { plainHost } from './socket-path.ts';
 
 /** A numeric host and a port as a TCP multiaddr. */
 export function toMultiaddr(host: string, port: number): Multiaddr {

@@ -9,7 +9,7 @@
  */
 
 import { constants, hkdfSync } from 'node:crypto';
-import type { NetworkSecret } from './network-secret.js';
+import type { NetworkSecret } from './network-secret.ts';
 
 /** TLS settings of both sides. Pre-shared keys need a cipher with SHA-256. */
 export const clientTls = {

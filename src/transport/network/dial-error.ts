@@ -3,8 +3,8 @@
  * in the text, because people search for them.
  */
 
-import { type ErrorCode, QuorateError } from '../../base/errors.js';
-import { tlsAdvice } from './tls-errors.js';
+import { type ErrorCode, QuorateError } from '../../base/errors.ts';
+import { tlsAdvice } from './tls-errors.ts';
 
 const systemErrors: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused (ECONNREFUSED): nothing listens there',

@@ -2,7 +2,7 @@
  * Explains why a file that a setting or an option names cannot be used.
  */
 
-import { readableMessage } from './tls-errors.js';
+import { readableMessage } from './tls-errors.ts';
 
 /**
  * The message of an error from reading or parsing a file. For a missing permission it names the

@@ -8,10 +8,10 @@
 
 import { createConnection } from 'node:net';
 import * as v from 'valibot';
-import type { Clock } from '../../base/clock.js';
-import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.js';
-import { socketLookup } from './names.js';
-import { isOnThisHost, plainHost } from './socket-path.js';
+import type { Clock } from '../../base/clock.ts';
+import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import { socketLookup } from './names.ts';
+import { isOnThisHost, plainHost } from './socket-path.ts';
 
 /** The first bytes of a connection that asks for the greeting. */
 export const greetingRequest = 'quorate?\n';

@@ -8,10 +8,10 @@
 
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { invalidInput } from '../../base/errors.js';
-import { configDirectory } from './account-directories.js';
-import { type NetworkSecret, parseSecret } from './network-secret.js';
-import { createSecretFile, readSecretFile } from './secret-file.js';
+import { invalidInput } from '../../base/errors.ts';
+import { configDirectory } from './account-directories.ts';
+import { type NetworkSecret, parseSecret } from './network-secret.ts';
+import { createSecretFile, readSecretFile } from './secret-file.ts';
 
 /** A secret, and the file in which the account keeps it. */
 export interface KeptSecret {

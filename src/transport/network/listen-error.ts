@@ -2,8 +2,8 @@
  * Turns listen errors of libp2p into one line that contains the address and what to do.
  */
 
-import { portOf } from '../../base/encoding/addresses.js';
-import { invalidInput, type QuorateError } from '../../base/errors.js';
+import { portOf } from '../../base/encoding/addresses.ts';
+import { invalidInput, type QuorateError } from '../../base/errors.ts';
 
 /** The error for a port that cannot be opened, with advice.
  * @param error from libp2p or Node; its text contains the system's error code */

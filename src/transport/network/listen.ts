@@ -5,7 +5,7 @@
 
 import { createSocket } from 'node:dgram';
 import type { Server } from 'node:net';
-import type { Address } from '../../base/encoding/addresses.js';
+import type { Address } from '../../base/encoding/addresses.ts';
 
 /** The host to give to the system: `0.0.0.0` instead of `::` if no socket for IPv6 can be made. */
 export function listenHost(host: string): Promise<string> {

@@ -5,9 +5,9 @@
  * Invariant: an end gets no events after its close event.
  */
 
-import type { Clock } from '../../base/clock.js';
-import type { ClientStream } from '../transport.js';
-import { asBuffer } from './as-buffer.js';
+import type { Clock } from '../../base/clock.ts';
+import type { ClientStream } from '../transport.ts';
+import { asBuffer } from './as-buffer.ts';
 
 /** Makes both ends of a stream, the client's first. */
 export function localStreams(

@@ -9,8 +9,8 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { invalidInput, type QuorateError } from '../../base/errors.js';
-import { toHex } from '../../base/text/hex.js';
+import { invalidInput, type QuorateError } from '../../base/errors.ts';
+import { toHex } from '../../base/text/hex.ts';
 
 /** Bytes of a key. */
 const keyBytes = 32;

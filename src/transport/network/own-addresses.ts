@@ -12,13 +12,13 @@
 
 import { createSocket, type SocketType } from 'node:dgram';
 import type { networkInterfaces } from 'node:os';
-import { addressesMax } from '../../base/encoding/address-list.js';
+import { addressesMax } from '../../base/encoding/address-list.ts';
 import {
   type Address,
   formatAddress,
   isLoopbackHost,
   isWildcardHost,
-} from '../../base/encoding/addresses.js';
+} from '../../base/encoding/addresses.ts';
 
 /** Most addresses that are taken from other members' reports of where they reached this server.
  * Wrong reports must leave space in the list for the detected addresses. */

@@ -8,10 +8,10 @@
 import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
-import { invalidInput, QuorateError } from '../../base/errors.js';
-import { fileErrorText } from './file-errors.js';
-import { type NetworkSecret, newSecret, parseSecret, secretText } from './network-secret.js';
-import { readUpTo } from './small-file.js';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { fileErrorText } from './file-errors.ts';
+import { type NetworkSecret, newSecret, parseSecret, secretText } from './network-secret.ts';
+import { readUpTo } from './small-file.ts';
 
 /** A secret file must be shorter than this, bytes. The maximum of four keys takes only 400. */
 const fileBytesMax = 64 * 1024;

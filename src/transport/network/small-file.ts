@@ -7,8 +7,8 @@
  */
 
 import * as fs from 'node:fs';
-import { invalidInput } from '../../base/errors.js';
-import { formatSize, mebibyte } from '../../base/text/units.js';
+import { invalidInput } from '../../base/errors.ts';
+import { formatSize, mebibyte } from '../../base/text/units.ts';
 
 /** The limits of these files, bytes. docs/reference/limits.md states them. */
 export const smallFileBytesMax = {

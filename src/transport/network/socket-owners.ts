@@ -13,9 +13,9 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { isIPv4, type Socket } from 'node:net';
 import { endianness } from 'node:os';
-import type { Clock } from '../../base/clock.js';
-import { Lane } from '../../base/scheduler.js';
-import { plainHost } from './socket-path.js';
+import type { Clock } from '../../base/clock.ts';
+import { Lane } from '../../base/scheduler.ts';
+import { plainHost } from './socket-path.ts';
 
 /** The tables for IPv4 and IPv6. A unit with `ProcSubset=pid` has no /proc/net, but has these. */
 const tablePaths = ['/proc/self/net/tcp', '/proc/self/net/tcp6'];

@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { formatAddress, isLoopbackHost } from '../../base/encoding/addresses.js';
+import { formatAddress, isLoopbackHost } from '../../base/encoding/addresses.ts';
 
 /** Converts an IPv4 host as a listener on `::` reports it (`::ffff:10.0.0.1`) to its usual form. */
 export function plainHost(host: string): string {

@@ -6,8 +6,8 @@
  */
 
 import type { Socket } from 'node:net';
-import { isLoopbackHost } from '../../base/encoding/addresses.js';
-import { isOnThisHost, isOwnHost, ownHostOf, plainHost } from '../network/socket-path.js';
+import { isLoopbackHost } from '../../base/encoding/addresses.ts';
+import { isOnThisHost, isOwnHost, ownHostOf, plainHost } from '../network/socket-path.ts';
 
 /** Finds out whether the other end of a connection is served without credentials. It calls `answer`
  * once, perhaps at once. If it cannot find out, it destroys the socket first. */

@@ -12,20 +12,20 @@
 
 import { createServer as createListener, type Server as Listener, type Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { Clock, Timer } from '../../base/clock.js';
-import { type Address, formatAddress } from '../../base/encoding/addresses.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { batchProtocol } from '../../proto/client/client-path.js';
-import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.js';
-import { accountErrors } from '../network/dial-error.js';
-import { type Greetings, parseKnock } from '../network/greeting.js';
-import { listenAt } from '../network/listen.js';
-import { listenError } from '../network/listen-error.js';
-import type { NetworkSecret } from '../network/network-secret.js';
-import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.js';
-import type { Admission } from './admission.js';
-import { FairQueue } from './fair-queue.js';
-import { Floods } from './floods.js';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { type Address, formatAddress } from '../../base/encoding/addresses.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { batchProtocol } from '../../proto/client/client-path.ts';
+import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.ts';
+import { accountErrors } from '../network/dial-error.ts';
+import { type Greetings, parseKnock } from '../network/greeting.ts';
+import { listenAt } from '../network/listen.ts';
+import { listenError } from '../network/listen-error.ts';
+import type { NetworkSecret } from '../network/network-secret.ts';
+import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.ts';
+import type { Admission } from './admission.ts';
+import { FairQueue } from './fair-queue.ts';
+import { Floods } from './floods.ts';
 import {
   type Certificates,
   clientPathOf,
@@ -33,14 +33,14 @@ import {
   type HttpHandler,
   type Protection,
   validateAccess,
-} from './http-access.js';
-import { NewConnection, type Protocol } from './new-connection.js';
-import { keepWritesShort } from './short-writes.js';
+} from './http-access.ts';
+import { NewConnection, type Protocol } from './new-connection.ts';
+import { keepWritesShort } from './short-writes.ts';
 import {
   validateZooKeeperAccess,
   type ZooKeeperService,
   zooKeeperPathOf,
-} from './zookeeper-access.js';
+} from './zookeeper-access.ts';
 
 /** Most clients that wait for their TLS handshake. Each takes a socket and a few kilobytes. */
 const waitingMax = 4096;

@@ -7,9 +7,9 @@
  */
 
 import type { Socket } from 'node:net';
-import type { Clock } from '../../base/clock.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import type { Clock } from '../../base/clock.ts';
+import type { Usage } from '../../base/metrics/usage.ts';
+import { KeyedTokenBucket } from '../../base/token-bucket.ts';
 
 /** A connection is closed when its tiny reads (shorter than any valid message) outnumber its other
  * reads by this many. Each read costs about as much as a request. */

@@ -11,8 +11,8 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Server, TLSSocket, type TlsOptions } from 'node:tls';
-import type { ClientPath } from '../../proto/client/client-path.js';
-import { isOnThisHost, plainHost } from '../network/socket-path.js';
+import type { ClientPath } from '../../proto/client/client-path.ts';
+import { isOnThisHost, plainHost } from '../network/socket-path.ts';
 
 /** Longest common name in a client's certificate that is taken as a user name. RFC 5280 allows 64
  * characters. */

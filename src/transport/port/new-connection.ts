@@ -6,7 +6,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { greetingRequest } from '../network/greeting.js';
+import { greetingRequest } from '../network/greeting.ts';
 
 /** Most bytes that are buffered for a connection that waits for its TLS handshake. The first
  * message of our clients has about 300. */

@@ -5,7 +5,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { clientWriteBytesMax } from '../../base/limits.js';
+import { clientWriteBytesMax } from '../../base/limits.ts';
 
 type WriteAll = NonNullable<Socket['_writev']>;
 type Chunks = Parameters<WriteAll>[0];

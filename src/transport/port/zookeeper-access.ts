@@ -11,9 +11,9 @@
 
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { ClientPath, ZooKeeperPath } from '../../proto/client/client-path.js';
-import { remoteAddressOf } from '../network/socket-path.js';
-import { type Certificates, certificateOf } from './http-access.js';
+import type { ClientPath, ZooKeeperPath } from '../../proto/client/client-path.ts';
+import { remoteAddressOf } from '../network/socket-path.ts';
+import { type Certificates, certificateOf } from './http-access.ts';
 
 /** How a server serves ZooKeeper's protocol. */
 export interface ZooKeeperService {

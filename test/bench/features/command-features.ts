@@ -5,13 +5,13 @@
 
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
-import { CompactionRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import { etcdProgram } from '../../support/etcd/etcd-programs.js';
-import { freePort } from '../../support/process/free-port.js';
-import { lookFor, PeerProgram } from '../peers/cluster.js';
-import { connectEtcd } from '../peers/etcd-client.js';
-import { putAll, revisionAt } from './etcd-features.js';
-import { type Feature, perCall, type Site, type Timing, timed, times } from './site.js';
+import { CompactionRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import { etcdProgram } from '../../support/etcd/etcd-programs.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { lookFor, PeerProgram } from '../peers/cluster.ts';
+import { connectEtcd } from '../peers/etcd-client.ts';
+import { putAll, revisionAt } from './etcd-features.ts';
+import { type Feature, perCall, type Site, type Timing, timed, times } from './site.ts';
 
 const largeKeys = 100_000;
 const zkCli = '/usr/share/zookeeper/bin/zkCli.sh';

@@ -3,13 +3,13 @@
  */
 
 import assert from 'node:assert/strict';
-import type { Client } from '../../../src/client/client.js';
-import * as kv from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as lease from '../../../src/proto/generated/etcdserverpb/lease.js';
-import * as lock from '../../../src/proto/generated/v3lockpb/lock.js';
-import { decode, encode, type Writable } from '../../../src/proto/protobuf.js';
-import { fieldsOf } from '../peers/protobuf.js';
-import { type Feature, perCall, type Site, type Timing, times, together } from './site.js';
+import type { Client } from '../../../src/client/client.ts';
+import * as kv from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as lease from '../../../src/proto/generated/etcdserverpb/lease.ts';
+import * as lock from '../../../src/proto/generated/v3lockpb/lock.ts';
+import { decode, encode, type Writable } from '../../../src/proto/protobuf.ts';
+import { fieldsOf } from '../peers/protobuf.ts';
+import { type Feature, perCall, type Site, type Timing, times, together } from './site.ts';
 
 /** etcd's default of `max-txn-ops`. */
 const operationsMax = 128;

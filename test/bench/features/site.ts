@@ -7,13 +7,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import type { Client } from '../../../src/client/client.js';
-import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.js';
-import { etcdProgram } from '../../support/etcd/etcd-programs.js';
-import { clusterDirectory } from '../peers/cluster.js';
-import { called } from '../peers/etcd-client.js';
-import { UnaryCalls } from '../peers/unary-calls.js';
-import { connectBuilt, secret } from '../quorate-client.js';
+import type { Client } from '../../../src/client/client.ts';
+import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.ts';
+import { etcdProgram } from '../../support/etcd/etcd-programs.ts';
+import { clusterDirectory } from '../peers/cluster.ts';
+import { called } from '../peers/etcd-client.ts';
+import { UnaryCalls } from '../peers/unary-calls.ts';
+import { connectBuilt, secret } from '../quorate-client.ts';
 
 /** Takes the time of one use of a feature, milliseconds. */
 export type Timing = (site: Site) => Promise<number>;

@@ -3,9 +3,9 @@
  */
 
 import assert from 'node:assert/strict';
-import { type Answer, ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
-import { type Feature, perCall, type Timing, times, together } from './site.js';
+import { type Answer, ZkClient } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
+import { type Feature, perCall, type Timing, times, together } from './site.ts';
 
 /** A session whose calls reject if they fail. */
 type Session = ((request: Request) => Promise<Answer>) & { readonly client: ZkClient };

@@ -8,9 +8,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { type Host, within } from '../../support/process/servers.js';
-import type { Connect, System } from '../load-client.js';
-import type { LoadOrder } from '../load-messages.js';
+import { type Host, within } from '../../support/process/servers.ts';
+import type { Connect, System } from '../load-client.ts';
+import type { LoadOrder } from '../load-messages.ts';
 
 const startMillisMax = 60_000;
 /** Between two looks at what another process does: nothing announces it. */

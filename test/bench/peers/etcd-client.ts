@@ -4,9 +4,9 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { type ClientOptions, directoryKey, keys, type LoadClient } from '../load-client.js';
-import { decodeFields, encodeFields } from './protobuf.js';
-import { UnaryCalls } from './unary-calls.js';
+import { type ClientOptions, directoryKey, keys, type LoadClient } from '../load-client.ts';
+import { decodeFields, encodeFields } from './protobuf.ts';
+import { UnaryCalls } from './unary-calls.ts';
 
 const putPath = '/etcdserverpb.KV/Put';
 const rangePath = '/etcdserverpb.KV/Range';

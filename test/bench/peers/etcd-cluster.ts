@@ -9,9 +9,9 @@ import { execFile, execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { promisify } from 'node:util';
-import { etcdProgram } from '../../support/etcd/etcd-programs.js';
-import { freePort } from '../../support/process/free-port.js';
-import { type Host, loopback } from '../../support/process/servers.js';
+import { etcdProgram } from '../../support/etcd/etcd-programs.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { type Host, loopback } from '../../support/process/servers.ts';
 import {
   type Cluster,
   type ClusterServer,
@@ -20,8 +20,8 @@ import {
   lookFor,
   PeerProgram,
   running,
-} from './cluster.js';
-import { connectEtcd, type EtcdStatus, etcdAddMember, etcdStatus } from './etcd-client.js';
+} from './cluster.ts';
+import { connectEtcd, type EtcdStatus, etcdAddMember, etcdStatus } from './etcd-client.ts';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;

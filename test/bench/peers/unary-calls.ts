@@ -5,7 +5,7 @@
  * stream with its events of each call: that work would limit what is measured.
  */
 
-import { dial, TurnSocket } from './turn-socket.js';
+import { dial, TurnSocket } from './turn-socket.ts';
 
 const frame = {
   data: 0,

@@ -4,8 +4,8 @@
  * is always the one answered next.
  */
 
-import { type ClientOptions, keys, type LoadClient } from '../load-client.js';
-import { dial, TurnSocket } from './turn-socket.js';
+import { type ClientOptions, keys, type LoadClient } from '../load-client.ts';
+import { dial, TurnSocket } from './turn-socket.ts';
 
 const operation = {
   create: 1,

@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { createConnection } from 'node:net';
 import * as path from 'node:path';
-import { freePort } from '../../support/process/free-port.js';
+import { freePort } from '../../support/process/free-port.ts';
 import {
   type Cluster,
   type ClusterServer,
@@ -17,8 +17,8 @@ import {
   lookFor,
   PeerProgram,
   running,
-} from './cluster.js';
-import { connectZooKeeper } from './zookeeper-client.js';
+} from './cluster.ts';
+import { connectZooKeeper } from './zookeeper-client.ts';
 
 const jar = '/usr/share/java/zookeeper.jar';
 const logSettings = '/etc/zookeeper/conf_example';

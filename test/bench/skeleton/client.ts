@@ -2,9 +2,9 @@
  * The client of the skeleton for loads: records out, answers back in their order. It knows no keys.
  */
 
-import type { ClientOptions, LoadClient } from '../load-client.js';
-import { dial, TurnSocket } from '../peers/turn-socket.js';
-import { readFrames, writeFrame } from './frames.js';
+import type { ClientOptions, LoadClient } from '../load-client.ts';
+import { dial, TurnSocket } from '../peers/turn-socket.ts';
+import { readFrames, writeFrame } from './frames.ts';
 
 interface Waiter {
   readonly resolve: () => void;

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../../support/process/free-port.js';
+import { freePort } from '../../support/process/free-port.ts';
 import {
   type Cluster,
   type ClusterServer,
@@ -14,9 +14,9 @@ import {
   clusterDirectory,
   lookFor,
   PeerProgram,
-} from '../peers/cluster.js';
-import { dial } from '../peers/turn-socket.js';
-import { connectSkeleton } from './client.js';
+} from '../peers/cluster.ts';
+import { dial } from '../peers/turn-socket.ts';
+import { connectSkeleton } from './client.ts';
 
 const program = fileURLToPath(new URL('./server.ts', import.meta.url));
 /** In full: the servers run in directories of their own, from where its name leads nowhere. */

@@ -3,7 +3,7 @@
  * out, an index on the way back. Indexes are below 2^32: a skeleton lives for minutes.
  */
 
-import type { TurnSocket } from '../peers/turn-socket.js';
+import type { TurnSocket } from '../peers/turn-socket.ts';
 
 const lengthBytes = 4;
 

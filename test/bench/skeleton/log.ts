@@ -5,10 +5,10 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Entry } from '../../../src/raft/types.js';
-import type { DiskFile } from '../../../src/storage/disk/disk.js';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
-import { WriteBuilder } from '../../../src/storage/segments/batch.js';
+import type { Entry } from '../../../src/raft/types.ts';
+import type { DiskFile } from '../../../src/storage/disk/disk.ts';
+import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
+import { WriteBuilder } from '../../../src/storage/segments/batch.ts';
 
 const fileBytes = 64 * 1024 * 1024;
 

@@ -9,11 +9,11 @@
 
 import { createServer, type Socket } from 'node:net';
 import * as path from 'node:path';
-import type { Entry } from '../../../src/raft/types.js';
-import { decodeEntries, encodeEntry } from '../../../src/storage/codecs/entry-codec.js';
-import { dial, TurnSocket } from '../peers/turn-socket.js';
-import { indexPayload, readFrames, writeFrame } from './frames.js';
-import { SkeletonLog } from './log.js';
+import type { Entry } from '../../../src/raft/types.ts';
+import { decodeEntries, encodeEntry } from '../../../src/storage/codecs/entry-codec.ts';
+import { dial, TurnSocket } from '../peers/turn-socket.ts';
+import { indexPayload, readFrames, writeFrame } from './frames.ts';
+import { SkeletonLog } from './log.ts';
 
 const [port = '0', directory = '.', ...followers] = process.argv.slice(2);
 

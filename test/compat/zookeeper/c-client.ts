@@ -4,11 +4,11 @@
 
 import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { flakyTests } from '../flaky.js';
-import type { Check } from '../stage.js';
-import { runProgram } from '../suite.js';
-import { judge, type Result } from '../verdict.js';
-import { sources } from './programs.js';
+import { flakyTests } from '../flaky.ts';
+import type { Check } from '../stage.ts';
+import { runProgram } from '../suite.ts';
+import { judge, type Result } from '../verdict.ts';
+import { sources } from './programs.ts';
 
 const packages = join(sources, 'node_modules');
 

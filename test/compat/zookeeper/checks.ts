@@ -2,15 +2,15 @@
  * The checks of `make compat` for ZooKeeper's protocol.
  */
 
-import { patroni } from '../patroni.js';
-import type { Check } from '../stage.js';
-import { npmZooKeeper } from './c-client.js';
-import { clickhouse } from './clickhouse.js';
-import { curator } from './curator.js';
-import { kazoo } from './kazoo.js';
-import { npmClient } from './npm-client.js';
-import { solr } from './solr.js';
-import { zkCli } from './zkcli.js';
+import { patroni } from '../patroni.ts';
+import type { Check } from '../stage.ts';
+import { npmZooKeeper } from './c-client.ts';
+import { clickhouse } from './clickhouse.ts';
+import { curator } from './curator.ts';
+import { kazoo } from './kazoo.ts';
+import { npmClient } from './npm-client.ts';
+import { solr } from './solr.ts';
+import { zkCli } from './zkcli.ts';
 
 /** By their names. */
 export const zooKeeperChecks: Readonly<Record<string, Check>> = {

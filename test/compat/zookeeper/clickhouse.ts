@@ -6,9 +6,9 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../support/process/free-port.js';
-import type { Check, Stage } from '../stage.js';
-import { sources } from './programs.js';
+import { freePort } from '../../support/process/free-port.ts';
+import type { Check, Stage } from '../stage.ts';
+import { sources } from './programs.ts';
 
 const program = join(sources, 'clickhouse/usr/sbin/clickhouse-server');
 

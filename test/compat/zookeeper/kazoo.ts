@@ -4,12 +4,12 @@
  */
 
 import { join, resolve } from 'node:path';
-import { freePort } from '../../support/process/free-port.js';
-import { flakyTests } from '../flaky.js';
-import { pytest, pythonLibraries } from '../pytest.js';
-import type { Check } from '../stage.js';
-import type { LeftOut } from '../suite.js';
-import { judge } from '../verdict.js';
+import { freePort } from '../../support/process/free-port.ts';
+import { flakyTests } from '../flaky.ts';
+import { pytest, pythonLibraries } from '../pytest.ts';
+import type { Check } from '../stage.ts';
+import type { LeftOut } from '../suite.ts';
+import { judge } from '../verdict.ts';
 
 const leftOut: LeftOut = {
   'they need a server with reconfig enabled': [

@@ -8,9 +8,9 @@ import { once } from 'node:events';
 import { promisify } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import * as assert from 'uvu/assert';
-import { within } from '../../support/process/servers.js';
-import type { Check } from '../stage.js';
-import { ask } from './programs.js';
+import { within } from '../../support/process/servers.ts';
+import type { Check } from '../stage.ts';
+import { ask } from './programs.ts';
 
 /** Calls a function that takes a callback. */
 function called<T>(call: (done: (error: unknown, result: T) => void) => unknown): Promise<T> {

@@ -4,10 +4,10 @@
 
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { Answer } from '../../support/zookeeper/zk-client.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
-import type { Stage } from '../stage.js';
+import type { Answer } from '../../support/zookeeper/zk-client.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
+import type { Stage } from '../stage.ts';
 
 /** Where bin/install-tools.sh puts the sources of these clients. */
 export const sources = join(homedir(), '.cache/quorate/zookeeper');

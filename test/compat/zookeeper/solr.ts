@@ -7,9 +7,9 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../support/process/free-port.js';
-import { askWord } from '../../support/zookeeper/zk-client.js';
-import type { Check, Stage } from '../stage.js';
+import { freePort } from '../../support/process/free-port.ts';
+import { askWord } from '../../support/zookeeper/zk-client.ts';
+import type { Check, Stage } from '../stage.ts';
 
 /** It has its own directory, because it brings a newer Java. */
 const directory = `${process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools')}-solr`;

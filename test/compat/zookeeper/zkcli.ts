@@ -4,9 +4,9 @@
  */
 
 import * as assert from 'uvu/assert';
-import { lightJava, RealZooKeeper, zooKeeperJar } from '../../support/zookeeper/real-zookeeper.js';
-import type { Check } from '../stage.js';
-import { runProgram } from '../suite.js';
+import { lightJava, RealZooKeeper, zooKeeperJar } from '../../support/zookeeper/real-zookeeper.ts';
+import type { Check } from '../stage.ts';
+import { runProgram } from '../suite.ts';
 
 const commands = `create /a one; create /a again; create -s /a/n; create -e /a/e
   create -e -s /a/n x

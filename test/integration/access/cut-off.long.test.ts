@@ -7,15 +7,15 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Client, connect } from '../../../src/client/connect.js';
-import { rangeOfNames } from '../../../src/state/commands/permission-names.js';
-import { password, Stage, secret } from '../../support/access/stage.js';
-import { AuthClient, methods } from '../../support/etcd/auth-client.js';
-import { freePort } from '../../support/process/free-port.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { text } from '../../support/state/fixtures.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import { type Client, connect } from '../../../src/client/connect.ts';
+import { rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import { password, Stage, secret } from '../../support/access/stage.ts';
+import { AuthClient, methods } from '../../support/etcd/auth-client.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { text } from '../../support/state/fixtures.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 const everything = (['keys', 'streams', 'znodes'] as const).map(
   (on) =>

@@ -6,13 +6,13 @@ import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { storeName } from '../../../src/server/data-directory/snapshots.js';
-import { Stage } from '../../support/access/stage.js';
-import { freePort } from '../../support/process/free-port.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { askWord, ZkClient } from '../../support/zookeeper/zk-client.js';
+import { connect } from '../../../src/client/connect.ts';
+import { storeName } from '../../../src/server/data-directory/snapshots.ts';
+import { Stage } from '../../support/access/stage.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { askWord, ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 /** What a server answers to a client without a login. */
 async function shownBy(address: string): Promise<string> {

@@ -6,8 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import type { ServerOptions } from '../../../src/server/embed.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { ServerOptions } from '../../../src/server/embed.ts';
 import {
   clientDoors,
   consoleServes,
@@ -15,13 +15,13 @@ import {
   openDoors,
   pageStatus,
   sendWord,
-} from '../../support/access/doors.js';
-import { password, Stage, secret } from '../../support/access/stage.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
-import { eventually } from '../../support/process/eventually.js';
-import { freePort } from '../../support/process/free-port.js';
-import { rejection } from '../../support/transport/contract-world.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
+} from '../../support/access/doors.ts';
+import { password, Stage, secret } from '../../support/access/stage.ts';
+import { ConsoleStage } from '../../support/console/console-stage.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { rejection } from '../../support/transport/contract-world.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 const nobody = { localAccounts: ['none'] };
 

@@ -7,31 +7,31 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Logins } from '../../../src/api/auth/logins.js';
-import type { Api, Backend } from '../../../src/api/common/api.js';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
-import type { Method } from '../../../src/api/grpc/methods.js';
-import { quorateApi } from '../../../src/api/quorate/quorate-api.js';
-import { adminPages } from '../../../src/api/zookeeper/monitoring.js';
-import { silentLog } from '../../../src/base/log.js';
-import { nodeClock as clock } from '../../../src/base/node-clock.js';
-import { calls as consoleCalls } from '../../../src/console/backend/console-front.js';
-import { decode } from '../../../src/proto/protobuf.js';
-import { actions, type Permission, spaces } from '../../../src/state/commands/auth-commands.js';
-import { rangeOfNames } from '../../../src/state/commands/permission-names.js';
+import { Logins } from '../../../src/api/auth/logins.ts';
+import type { Api, Backend } from '../../../src/api/common/api.ts';
+import { etcdApi } from '../../../src/api/etcd/etcd-api.ts';
+import type { Method } from '../../../src/api/grpc/methods.ts';
+import { quorateApi } from '../../../src/api/quorate/quorate-api.ts';
+import { adminPages } from '../../../src/api/zookeeper/monitoring.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { nodeClock as clock } from '../../../src/base/node-clock.ts';
+import { calls as consoleCalls } from '../../../src/console/backend/console-front.ts';
+import { decode } from '../../../src/proto/protobuf.ts';
+import { actions, type Permission, spaces } from '../../../src/state/commands/auth-commands.ts';
+import { rangeOfNames } from '../../../src/state/commands/permission-names.ts';
 import {
   callBatch,
   callGrpc,
   callHttp,
   callZooKeeper,
   requestBytes,
-} from '../../support/access/callers.js';
-import * as operations from '../../support/access/operations.js';
-import { password, type Stage, withStage } from '../../support/access/stage.js';
-import { EtcdClient } from '../../support/etcd/etcd-client.js';
-import { text } from '../../support/state/fixtures.js';
-import type { ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
+} from '../../support/access/callers.ts';
+import * as operations from '../../support/access/operations.ts';
+import { password, type Stage, withStage } from '../../support/access/stage.ts';
+import { EtcdClient } from '../../support/etcd/etcd-client.ts';
+import { text } from '../../support/state/fixtures.ts';
+import type { ZkClient } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
 
 const page = 'docs/reference/permissions.md';
 const marker =

@@ -8,9 +8,9 @@ import { connect, type Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Attack, attacks } from '../../bench/flood-attacks.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { type Attack, attacks } from '../../bench/flood-attacks.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 function dial(port: number, start: Uint8Array | string, localAddress = '127.0.0.1'): Socket {
   const socket = connect({ host: '127.0.0.1', port, localAddress, noDelay: true });

@@ -8,13 +8,13 @@ import { type ClientHttp2Session, connect } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
-import { GrpcFront } from '../../../src/api/http/grpc-front.js';
-import { silentLog } from '../../../src/base/log.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { nodeLogins } from '../../../src/server/auth/node-logins.js';
-import { within } from '../../support/process/servers.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
+import { within } from '../../support/process/servers.ts';
 
 /** A front whose replica has not answered its first read. */
 async function startingServer() {

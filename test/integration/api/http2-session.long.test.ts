@@ -12,12 +12,12 @@ import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Call } from '../../../src/api/grpc/methods.js';
-import { portOf } from '../../../src/base/encoding/addresses.js';
-import { PutRequest, RangeRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import { batchHeaders } from '../../../src/proto/grpc/batch-headers.js';
-import { encode } from '../../../src/proto/protobuf.js';
-import { clientProtocol } from '../../../src/transport/network/client-encryption.js';
+import type { Call } from '../../../src/api/grpc/methods.ts';
+import { portOf } from '../../../src/base/encoding/addresses.ts';
+import { PutRequest, RangeRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import { batchHeaders } from '../../../src/proto/grpc/batch-headers.ts';
+import { encode } from '../../../src/proto/protobuf.ts';
+import { clientProtocol } from '../../../src/transport/network/client-encryption.ts';
 import {
   frame,
   frameFlag,
@@ -25,11 +25,11 @@ import {
   headerBlock,
   preface,
   u32,
-} from '../../support/api/http2-frames.js';
-import { within } from '../../support/process/servers.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { streamFront, until } from './stream-front.js';
+} from '../../support/api/http2-frames.ts';
+import { within } from '../../support/process/servers.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { streamFront, until } from './stream-front.ts';
 
 /** Runs a test with a client that has offered both versions of HTTP. */
 function withSession(run: (session: ClientHttp2Session) => Promise<void>): Promise<void> {

@@ -5,12 +5,12 @@
 import { connect as connectHttp2 } from 'node:http2';
 import { createConnection } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { hostOf, portOf } from '../../../src/base/encoding/addresses.js';
-import * as etcd from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.js';
-import { decode, encode } from '../../../src/proto/protobuf.js';
-import { u32 } from '../../support/api/http2-frames.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import { hostOf, portOf } from '../../../src/base/encoding/addresses.ts';
+import * as etcd from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
+import { decode, encode } from '../../../src/proto/protobuf.ts';
+import { u32 } from '../../support/api/http2-frames.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 /** A user. Its password is `NAME's`. */
 export interface Login {

@@ -11,25 +11,25 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { loadFileDescriptorSetFromBuffer, type PackageDefinition } from '@grpc/proto-loader';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import { connect } from '../../../src/client/connect.js';
+import type { Client } from '../../../src/client/client.ts';
+import { connect } from '../../../src/client/connect.ts';
 import {
   HealthCheckRequest,
   HealthCheckResponse,
-} from '../../../src/proto/generated/grpc/health/v1/health.js';
+} from '../../../src/proto/generated/grpc/health/v1/health.ts';
 import {
   ReflectionRequest,
   ReflectionResponse,
-} from '../../../src/proto/generated/grpc/reflection/v1/reflection.js';
-import type { Server } from '../../../src/server/server.js';
+} from '../../../src/proto/generated/grpc/reflection/v1/reflection.ts';
+import type { Server } from '../../../src/server/server.ts';
 import {
   definitions,
   failureText,
   GrpcClient,
   type Message,
-} from '../../support/api/grpc-client.js';
-import { EtcdClient } from '../../support/etcd/etcd-client.js';
-import { createTestServer } from '../../support/server/test-server.js';
+} from '../../support/api/grpc-client.ts';
+import { EtcdClient } from '../../support/etcd/etcd-client.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const texts = ({ records }: Message): string[] => records.map(({ data }: Message) => String(data));

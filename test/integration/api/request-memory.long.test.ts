@@ -12,11 +12,11 @@ import { join } from 'node:path';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../src/base/text/units.js';
-import { prefixOf } from '../../../src/proto/grpc/message-splitter.js';
-import { liveBytes } from '../../support/api/live-memory.js';
-import { within } from '../../support/process/servers.js';
-import { createTestServer } from '../../support/server/test-server.js';
+import { mebibyte } from '../../../src/base/text/units.ts';
+import { prefixOf } from '../../../src/proto/grpc/message-splitter.ts';
+import { liveBytes } from '../../support/api/live-memory.ts';
+import { within } from '../../support/process/servers.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 const data = mkdtempSync(join(tmpdir(), 'quorate-request-memory-'));
 const settings = { data, mdns: false, memoryBytesMax: 256 * mebibyte };

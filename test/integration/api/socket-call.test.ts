@@ -6,14 +6,14 @@ import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Call } from '../../../src/api/grpc/methods.js';
-import { batchProtocol } from '../../../src/proto/client/client-path.js';
-import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import { statusIn } from '../../../src/proto/grpc/batch-headers.js';
-import { MessageSplitter, prefixOf } from '../../../src/proto/grpc/message-splitter.js';
-import { encode, type Writable } from '../../../src/proto/protobuf.js';
-import { within } from '../../support/process/servers.js';
-import { streamFront, until } from './stream-front.js';
+import type { Call } from '../../../src/api/grpc/methods.ts';
+import { batchProtocol } from '../../../src/proto/client/client-path.ts';
+import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import { statusIn } from '../../../src/proto/grpc/batch-headers.ts';
+import { MessageSplitter, prefixOf } from '../../../src/proto/grpc/message-splitter.ts';
+import { encode, type Writable } from '../../../src/proto/protobuf.ts';
+import { within } from '../../support/process/servers.ts';
+import { streamFront, until } from './stream-front.ts';
 
 function framed(put: Writable<PutRequest>): Buffer {
   const message = encode(PutRequest, put);

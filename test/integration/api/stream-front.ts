@@ -8,15 +8,15 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls, createServer as listenTls } from 'node:tls';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
-import type { Call, ClientPath, Method } from '../../../src/api/grpc/methods.js';
-import { GrpcFront } from '../../../src/api/http/grpc-front.js';
-import { silentLog } from '../../../src/base/log.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { nodeLogins } from '../../../src/server/auth/node-logins.js';
-import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import type { Call, ClientPath, Method } from '../../../src/api/grpc/methods.ts';
+import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
+import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.ts';
 
 /** Waits for a state that has no event. */
 export async function until(what: string, isDone: () => boolean): Promise<void> {

@@ -8,10 +8,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CommandContext } from '../../../src/cli/common/context.js';
-import type { CallOptions } from '../../../src/client/types/calls.js';
-import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
-import { createTestServer } from '../../support/server/test-server.js';
+import { CommandContext } from '../../../src/cli/common/context.ts';
+import type { CallOptions } from '../../../src/client/types/calls.ts';
+import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 test('to take a member out waits longer than the leader takes to reject, unless told', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-context-'));

@@ -6,16 +6,16 @@ import { writeFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type ErrorCode, QuorateError } from '../../../src/base/errors.js';
-import type { CommandContext } from '../../../src/cli/common/context.js';
-import { describeError } from '../../../src/cli/common/error-text.js';
-import { buildProgram } from '../../../src/cli/program.js';
-import { userCommands } from '../../../src/cli/users/user-commands.js';
-import { actions } from '../../../src/state/commands/auth-commands.js';
-import { writeNewSecret } from '../../../src/transport/network/secret-file.js';
-import { AuthClient, bytes } from '../../support/etcd/auth-client.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { type ErrorCode, QuorateError } from '../../../src/base/errors.ts';
+import type { CommandContext } from '../../../src/cli/common/context.ts';
+import { describeError } from '../../../src/cli/common/error-text.ts';
+import { buildProgram } from '../../../src/cli/program.ts';
+import { userCommands } from '../../../src/cli/users/user-commands.ts';
+import { actions } from '../../../src/state/commands/auth-commands.ts';
+import { writeNewSecret } from '../../../src/transport/network/secret-file.ts';
+import { AuthClient, bytes } from '../../support/etcd/auth-client.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 /** Runs a command in this process. @returns what it printed, or its error */
 async function run(words: readonly string[]): Promise<string> {

@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { onEndSignals } from '../../../src/cli/common/signals.js';
-import { closeStages, runWith } from '../../support/cli/command-stage.js';
-import { ShellStage } from '../../support/cli/shell-stage.js';
-import { within } from '../../support/process/servers.js';
+import { onEndSignals } from '../../../src/cli/common/signals.ts';
+import { closeStages, runWith } from '../../support/cli/command-stage.ts';
+import { ShellStage } from '../../support/cli/shell-stage.ts';
+import { within } from '../../support/process/servers.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-work-'));
 const out = join(directory, 'out');

@@ -6,14 +6,14 @@ import { once } from 'node:events';
 import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { buildShellProgram } from '../../../src/cli/program.js';
-import { connect } from '../../../src/client/connect.js';
-import { ZooKeeperClient } from '../../../src/tools/migrate/zookeeper/zookeeper-client.js';
-import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
-import { freePort } from '../../support/process/free-port.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import { buildShellProgram } from '../../../src/cli/program.ts';
+import { connect } from '../../../src/client/connect.ts';
+import { ZooKeeperClient } from '../../../src/tools/migrate/zookeeper/zookeeper-client.ts';
+import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 interface Stage {
   readonly address: string;

@@ -4,22 +4,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Slices } from '../../../src/api/quorate/methods/slices.js';
-import { scan } from '../../../src/api/quorate/methods/tree-methods.js';
-import type { Walk } from '../../../src/api/quorate/methods/znode-methods.js';
-import { silentLog } from '../../../src/base/log.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { connect } from '../../../src/client/connect.js';
-import { calls } from '../../../src/console/backend/console-front.js';
-import { EventStreams, type Reader } from '../../../src/console/backend/event-streams.js';
-import { Tickets } from '../../../src/console/backend/tickets.js';
-import { childrenSpan } from '../../../src/state/zookeeper/znode.js';
-import { zkError } from '../../../src/state/zookeeper/znode-commands.js';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
-import { AuthClient } from '../../support/etcd/auth-client.js';
-import { freePort } from '../../support/process/free-port.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import { Slices } from '../../../src/api/quorate/methods/slices.ts';
+import { scan } from '../../../src/api/quorate/methods/tree-methods.ts';
+import type { Walk } from '../../../src/api/quorate/methods/znode-methods.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { connect } from '../../../src/client/connect.ts';
+import { calls } from '../../../src/console/backend/console-front.ts';
+import { EventStreams, type Reader } from '../../../src/console/backend/event-streams.ts';
+import { Tickets } from '../../../src/console/backend/tickets.ts';
+import { childrenSpan } from '../../../src/state/zookeeper/znode.ts';
+import { zkError } from '../../../src/state/zookeeper/znode-commands.ts';
+import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { ConsoleStage } from '../../support/console/console-stage.ts';
+import { AuthClient } from '../../support/etcd/auth-client.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 type Hit = { readonly key: string; readonly excerpt: string };
 

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { AxeResults } from 'axe-core';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
-import { findPrograms, tool } from '../../requirements.js';
+import { findPrograms, tool } from '../../requirements.ts';
 
 const executablePath =
   process.env['CHROMIUM'] || ['chromium', 'chromium-browser'].flatMap(findPrograms)[0];

@@ -9,12 +9,12 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { testWith } from '../../requirements.js';
-import { password, withStage } from '../../support/access/stage.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
-import { browserProgram, handsOn, openPage, startBrowser } from './browser.js';
+import { testWith } from '../../requirements.ts';
+import { password, withStage } from '../../support/access/stage.ts';
+import { ConsoleStage } from '../../support/console/console-stage.ts';
+import { browserProgram, handsOn, openPage, startBrowser } from './browser.ts';
 
-import { Firefox, firefoxProgram } from './firefox.js';
+import { Firefox, firefoxProgram } from './firefox.ts';
 
 /** The views besides Cluster and Keys, each with a text that it shows after a change of a key. */
 const views = {

@@ -6,8 +6,8 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.js';
-import { type ServerProcess, Servers } from '../../support/process/servers.js';
+import type { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.ts';
+import { type ServerProcess, Servers } from '../../support/process/servers.ts';
 
 const servers = new Servers();
 test.after(() => servers.stopAll());

@@ -11,13 +11,13 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import { testWith } from '../../requirements.js';
-import { quorate } from '../../support/process/commands.js';
-import { Servers } from '../../support/process/servers.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.js';
-import { addSampleData, checkoutVersions } from './sample-data.js';
+import type { Client } from '../../../src/client/client.ts';
+import { testWith } from '../../requirements.ts';
+import { quorate } from '../../support/process/commands.ts';
+import { Servers } from '../../support/process/servers.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
+import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.ts';
+import { addSampleData, checkoutVersions } from './sample-data.ts';
 
 const test = testWith(browserProgram);
 

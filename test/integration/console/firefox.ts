@@ -10,8 +10,8 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { findPrograms, tool } from '../../requirements.js';
-import { within } from '../../support/process/servers.js';
+import { findPrograms, tool } from '../../requirements.ts';
+import { within } from '../../support/process/servers.ts';
 
 const [program] = ['firefox-esr', 'firefox'].flatMap(findPrograms);
 

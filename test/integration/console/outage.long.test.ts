@@ -7,11 +7,11 @@
 
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
-import { testWith } from '../../requirements.js';
-import { Servers } from '../../support/process/servers.js';
-import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.js';
+import type { Client } from '../../../src/client/client.ts';
+import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { testWith } from '../../requirements.ts';
+import { Servers } from '../../support/process/servers.ts';
+import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.ts';
 
 const test = testWith(browserProgram);
 

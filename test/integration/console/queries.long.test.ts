@@ -4,16 +4,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Meters } from '../../../src/base/metrics/meters.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { textBytes } from '../../../src/base/text/byte-text.js';
-import { clusterLoad, LoadHistory } from '../../../src/console/backend/load-history.js';
-import type { ResponseOf } from '../../../src/console/page/server.js';
-import type { Change, Space } from '../../../src/console/page/stored.js';
-import type { Locks_Queue } from '../../../src/proto/generated/quorate/console/v1/console.js';
-import { sample } from '../../soak.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import { Meters } from '../../../src/base/metrics/meters.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { textBytes } from '../../../src/base/text/byte-text.ts';
+import { clusterLoad, LoadHistory } from '../../../src/console/backend/load-history.ts';
+import type { ResponseOf } from '../../../src/console/page/server.ts';
+import type { Change, Space } from '../../../src/console/page/stored.ts';
+import type { Locks_Queue } from '../../../src/proto/generated/quorate/console/v1/console.ts';
+import { sample } from '../../soak.ts';
+import { ConsoleStage } from '../../support/console/console-stage.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 // The page's own code makes the calls. This is what it needs of a browser.
 const storage = { getItem: () => null };
@@ -26,8 +26,8 @@ for (const [name, value] of Object.entries({
 })) {
   Object.defineProperty(globalThis, name, { value });
 }
-const { call } = await import('../../../src/console/page/server.js');
-const stored = await import('../../../src/console/page/stored.js');
+const { call } = await import('../../../src/console/page/server.ts');
+const stored = await import('../../../src/console/page/stored.ts');
 const { signal } = new AbortController();
 
 let stage: ConsoleStage;

@@ -3,9 +3,9 @@
  */
 
 import { hashSync } from 'bcryptjs';
-import type { Client } from '../../../src/client/client.js';
-import { type Names, rangeOfNames } from '../../../src/state/commands/permission-names.js';
-import { changeAuth } from '../../support/client/auth-changes.js';
+import type { Client } from '../../../src/client/client.ts';
+import { type Names, rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import { changeAuth } from '../../support/client/auth-changes.ts';
 
 /** The versions of one key, the oldest first. */
 export const checkoutVersions = [

@@ -9,9 +9,9 @@
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
-import { Servers } from '../../support/process/servers.js';
-import { openPage, startBrowser } from './browser.js';
-import { addLargeData, addSampleData, longName } from './sample-data.js';
+import { Servers } from '../../support/process/servers.ts';
+import { openPage, startBrowser } from './browser.ts';
+import { addLargeData, addSampleData, longName } from './sample-data.ts';
 
 const [directory] = process.argv.slice(2);
 const browser = await startBrowser();

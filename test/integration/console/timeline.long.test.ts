@@ -5,22 +5,22 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Clock } from '../../../src/base/clock.js';
-import { type LogFields, silentLog } from '../../../src/base/log.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import { type LogFields, silentLog } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
 import {
   describeEvent,
   details,
   fieldsIn,
   rewordings,
-} from '../../../src/console/backend/event-sentences.js';
-import { clusterEvents, Timeline } from '../../../src/console/backend/timeline.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.js';
-import { encode } from '../../../src/proto/protobuf.js';
-import { logNote } from '../../../src/replica/consensus/driver.js';
-import { controlBytesMax } from '../../../src/transport/messages/control-codec.js';
-import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.js';
+} from '../../../src/console/backend/event-sentences.ts';
+import { clusterEvents, Timeline } from '../../../src/console/backend/timeline.ts';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.ts';
+import { encode } from '../../../src/proto/protobuf.ts';
+import { logNote } from '../../../src/replica/consensus/driver.ts';
+import { controlBytesMax } from '../../../src/transport/messages/control-codec.ts';
+import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.ts';
 
 /** A message that begins like this is a sentence, and the timeline shows it unchanged. */
 const sentenceStart = /^(?:an?|the|this|there|another|all|only|two|\w+ (?:is|are|may|finds)) /;

@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { soakWith } from '../../soak.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
-import { AuthClient, bytes } from '../../support/etcd/auth-client.js';
-import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
+import { soakWith } from '../../soak.ts';
+import { ConsoleStage } from '../../support/console/console-stage.ts';
+import { AuthClient, bytes } from '../../support/etcd/auth-client.ts';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.ts';
 
 const path = '/console/ChangeAuth';
 

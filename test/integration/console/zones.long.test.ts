@@ -6,9 +6,9 @@
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
-import { testWith } from '../../requirements.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
-import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
+import { testWith } from '../../requirements.ts';
+import { ConsoleStage } from '../../support/console/console-stage.ts';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.ts';
 
 const test = testWith(browserProgram);
 

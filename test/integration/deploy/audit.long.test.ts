@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Running } from '../../support/process/running.js';
+import { Running } from '../../support/process/running.ts';
 
 /** @param vulnerable the name of a package; null: the registry has no advisories at all */
 async function audit(vulnerable: string | null): Promise<[code: number | null, output: string]> {

@@ -8,8 +8,8 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
-import { testWith } from '../../requirements.js';
+import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { testWith } from '../../requirements.ts';
 import {
   chartDirectory,
   find,
@@ -17,9 +17,9 @@ import {
   type Manifest,
   render,
   runHelm,
-} from '../../support/deploy/chart.js';
-import { type Command, configOfPod, type Placement, preparePod } from '../../support/deploy/pod.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+} from '../../support/deploy/chart.ts';
+import { type Command, configOfPod, type Placement, preparePod } from '../../support/deploy/pod.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 const test = testWith(helm);
 

@@ -11,10 +11,10 @@ import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
-import { readConfig, type ServerConfig } from '../../../src/server/settings/config.js';
-import { writeNewSecret } from '../../../src/transport/network/secret-file.js';
-import { testWith, tool } from '../../requirements.js';
-import { imageEnvironment } from '../../support/deploy/pod.js';
+import { readConfig, type ServerConfig } from '../../../src/server/settings/config.ts';
+import { writeNewSecret } from '../../../src/transport/network/secret-file.ts';
+import { testWith, tool } from '../../requirements.ts';
+import { imageEnvironment } from '../../support/deploy/pod.ts';
 
 interface ComposeFile {
   readonly services: Readonly<Record<string, ComposeService>>;

@@ -14,9 +14,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
-import { chartDirectory, helm, render, runHelm } from '../../support/deploy/chart.js';
-import { type Placement, preparePod } from '../../support/deploy/pod.js';
-import { freePort } from '../../support/process/free-port.js';
+import { chartDirectory, helm, render, runHelm } from '../../support/deploy/chart.ts';
+import { type Placement, preparePod } from '../../support/deploy/pod.ts';
+import { freePort } from '../../support/process/free-port.ts';
 
 // Where bin/install-tools.sh puts them.
 process.env['PATH'] += `:${process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools')}/bin`;

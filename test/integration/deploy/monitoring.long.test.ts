@@ -9,10 +9,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { findPrograms, testWith, tool } from '../../requirements.js';
-import { GrpcClient } from '../../support/api/grpc-client.js';
-import { createTestServer } from '../../support/server/test-server.js';
+import { connect } from '../../../src/client/connect.ts';
+import { findPrograms, testWith, tool } from '../../requirements.ts';
+import { GrpcClient } from '../../support/api/grpc-client.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));

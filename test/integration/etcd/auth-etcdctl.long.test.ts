@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { openssl, testWith } from '../../requirements.js';
-import { etcd, etcdctl, testWithEtcd } from '../../support/etcd/real-etcd.js';
-import { certify } from '../../support/server/certificates.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { openssl, testWith } from '../../requirements.ts';
+import { etcd, etcdctl, testWithEtcd } from '../../support/etcd/real-etcd.ts';
+import { certify } from '../../support/server/certificates.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 const options = { listen: '127.0.0.1:0', mdns: false, bcryptCost: 4 };
 

@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { AuthClient, bytes, type MethodName, methods } from '../../support/etcd/auth-client.js';
-import type { Answer } from '../../support/etcd/etcd-client.js';
-import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { AuthClient, bytes, type MethodName, methods } from '../../support/etcd/auth-client.ts';
+import type { Answer } from '../../support/etcd/etcd-client.ts';
+import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 const count = Number(process.env['COUNT'] ?? 600);

@@ -6,14 +6,14 @@
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../src/base/log.js';
-import { connect } from '../../../src/client/connect.js';
-import type { ServerOptions } from '../../../src/server/embed.js';
-import { failureText, GrpcClient } from '../../support/api/grpc-client.js';
-import { changeAuth } from '../../support/client/auth-changes.js';
-import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { silentLog } from '../../../src/base/log.ts';
+import { connect } from '../../../src/client/connect.ts';
+import type { ServerOptions } from '../../../src/server/embed.ts';
+import { failureText, GrpcClient } from '../../support/api/grpc-client.ts';
+import { changeAuth } from '../../support/client/auth-changes.ts';
+import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 /** Runs a test with a server that has the users root and ann, before authentication is on. */
 function withServer(

@@ -9,9 +9,9 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { testWith, tool } from '../../requirements.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { testWith, tool } from '../../requirements.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 /** The status of a call of gRPC, or the error of its stream. Each call has a header of its own, as
  * with Go's timeouts, so that `:authority` drops out of HPACK's table and is sent again. */

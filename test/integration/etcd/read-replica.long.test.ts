@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ConsoleStage } from '../../support/console/console-stage.js';
+import { ConsoleStage } from '../../support/console/console-stage.ts';
 
 test('a read replica is listed as a learner, and is not promoted', async () => {
   await using voter = await ConsoleStage.start({ id: 'voter' });

@@ -10,13 +10,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { type Answer, EtcdClient } from '../../support/etcd/etcd-client.js';
-import { type RandomCall, RandomCalls, send } from '../../support/etcd/random-calls.js';
-import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { WatchRecorder } from './watch-recorder.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Answer, EtcdClient } from '../../support/etcd/etcd-client.ts';
+import { type RandomCall, RandomCalls, send } from '../../support/etcd/random-calls.ts';
+import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { WatchRecorder } from './watch-recorder.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 const count = Number(process.env['COUNT'] ?? 1000);

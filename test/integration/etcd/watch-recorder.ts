@@ -4,9 +4,9 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { WatchRequest, WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import type { Writable } from '../../../src/proto/protobuf.js';
-import type { EtcdClient, OpenCall } from '../../support/etcd/etcd-client.js';
+import { WatchRequest, WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import type { Writable } from '../../../src/proto/protobuf.ts';
+import type { EtcdClient, OpenCall } from '../../support/etcd/etcd-client.ts';
 
 type Request = Writable<WatchRequest>;
 type Response = WatchResponse;

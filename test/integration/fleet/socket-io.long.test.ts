@@ -10,12 +10,12 @@ import { Server } from 'socket.io';
 import { io, type Socket } from 'socket.io-client';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Fleet } from '../../../src/server/fleet/fleet.js';
-import { createAdapter } from '../../../src/server/fleet/socket-io.js';
-import { eventually } from '../../support/process/eventually.js';
-import { freePort } from '../../support/process/free-port.js';
-import { Running } from '../../support/process/running.js';
-import { within } from '../../support/process/servers.js';
+import type { Fleet } from '../../../src/server/fleet/fleet.ts';
+import { createAdapter } from '../../../src/server/fleet/socket-io.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { Running } from '../../support/process/running.ts';
+import { within } from '../../support/process/servers.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-socket-io-'));
 const places = new Map<string, { readonly port: number; readonly listen: string }>();

@@ -3,12 +3,12 @@
  */
 
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.js';
-import type { MessageType, Writable } from '../../../src/proto/protobuf.js';
-import { EtcdClient } from '../../support/etcd/etcd-client.js';
-import { RandomCalls, send } from '../../support/etcd/random-calls.js';
+import { Rng } from '../../../src/base/rng.ts';
+import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
+import type { MessageType, Writable } from '../../../src/proto/protobuf.ts';
+import { EtcdClient } from '../../support/etcd/etcd-client.ts';
+import { RandomCalls, send } from '../../support/etcd/random-calls.ts';
 
 /** The range of all keys. */
 const allKeys = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };

@@ -9,12 +9,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
-import { testWith } from '../../requirements.js';
-import { etcdProgram } from '../../support/etcd/etcd-programs.js';
-import { etcd } from '../../support/etcd/real-etcd.js';
-import { eventually } from '../../support/process/eventually.js';
-import { freePort } from '../../support/process/free-port.js';
-import { Running } from '../../support/process/running.js';
+import { testWith } from '../../requirements.ts';
+import { etcdProgram } from '../../support/etcd/etcd-programs.ts';
+import { etcd } from '../../support/etcd/real-etcd.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { Running } from '../../support/process/running.ts';
 
 const test = testWith(etcd);
 

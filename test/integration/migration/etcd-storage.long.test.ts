@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Steps } from '../../../src/api/etcd/etcd-context.js';
-import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.js';
-import { Bench } from '../../support/state/fixtures.js';
+import type { Steps } from '../../../src/api/etcd/etcd-context.ts';
+import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.ts';
+import { Bench } from '../../support/state/fixtures.ts';
 
 /** Every fifth key is written again later. That leaves holes in memory, which new values take. */
 function bench(): Bench {

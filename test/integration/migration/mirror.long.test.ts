@@ -6,15 +6,15 @@ import { EventEmitter, once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import { connect } from '../../../src/client/connect.js';
-import { type MirrorState, mirror } from '../../../src/tools/migrate/etcd/mirror.js';
-import { MirrorTarget } from '../../../src/tools/migrate/etcd/mirror-target.js';
-import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
-import { quorate } from '../../support/process/commands.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { Contents } from './contents.js';
+import type { Client } from '../../../src/client/client.ts';
+import { connect } from '../../../src/client/connect.ts';
+import { type MirrorState, mirror } from '../../../src/tools/migrate/etcd/mirror.ts';
+import { MirrorTarget } from '../../../src/tools/migrate/etcd/mirror-target.ts';
+import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
+import { quorate } from '../../support/process/commands.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { Contents } from './contents.ts';
 
 /** A mirror that runs until the end of an `await using` block. */
 class Running extends EventEmitter {

@@ -6,11 +6,11 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
-import { quorate } from '../../support/process/commands.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { Contents } from './contents.js';
+import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
+import { quorate } from '../../support/process/commands.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { Contents } from './contents.ts';
 
 /** Runs a command that must succeed. @returns what it printed. */
 async function run(...words: string[]): Promise<string> {

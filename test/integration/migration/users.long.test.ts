@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
-import { type MirrorState, mirror } from '../../../src/tools/migrate/etcd/mirror.js';
-import { AuthClient, bytes } from '../../support/etcd/auth-client.js';
-import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { connect } from '../../../src/client/connect.ts';
+import { restoreBackup } from '../../../src/tools/backup/restore-backup.ts';
+import { type MirrorState, mirror } from '../../../src/tools/migrate/etcd/mirror.ts';
+import { AuthClient, bytes } from '../../support/etcd/auth-client.ts';
+import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 /** The last two sort differently by bytes and by UTF-16. */
 const names = ['ann', '\u{1F600}', '\uFF21'];

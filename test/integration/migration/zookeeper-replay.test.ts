@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { JuteWriter } from '../../../src/api/zookeeper/jute.js';
-import { opCode } from '../../../src/api/zookeeper/requests.js';
-import { Rows } from '../../../src/state/rows/rows.js';
+import { JuteWriter } from '../../../src/api/zookeeper/jute.ts';
+import { opCode } from '../../../src/api/zookeeper/requests.ts';
+import { Rows } from '../../../src/state/rows/rows.ts';
 import {
   readerOf,
   type StoredState,
-} from '../../../src/tools/migrate/zookeeper/zookeeper-files.js';
-import { StoredNodes } from '../../../src/tools/migrate/zookeeper/zookeeper-nodes.js';
-import { Replay } from '../../../src/tools/migrate/zookeeper/zookeeper-replay.js';
+} from '../../../src/tools/migrate/zookeeper/zookeeper-files.ts';
+import { StoredNodes } from '../../../src/tools/migrate/zookeeper/zookeeper-nodes.ts';
+import { Replay } from '../../../src/tools/migrate/zookeeper/zookeeper-replay.ts';
 
 interface Transaction {
   readonly code: number;

@@ -3,9 +3,9 @@
  */
 
 import { join } from 'node:path';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { freePort } from '../../support/process/free-port.js';
-import { type Host, ServerProcess, type Servers } from '../../support/process/servers.js';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { type Host, ServerProcess, type Servers } from '../../support/process/servers.ts';
 
 /** Its `address` is the one for peers, where the library is served too. */
 export class EtcdMember extends ServerProcess {

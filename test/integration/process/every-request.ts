@@ -7,28 +7,28 @@
 import * as http from 'node:http';
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { Api, Backend } from '../../../src/api/common/api.js';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
-import type { Method } from '../../../src/api/grpc/methods.js';
-import { quorateApi } from '../../../src/api/quorate/quorate-api.js';
-import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/base/limits.js';
-import { silentLog } from '../../../src/base/log.js';
-import { nodeClock as clock } from '../../../src/base/node-clock.js';
-import { decode } from '../../../src/proto/protobuf.js';
-import { sample } from '../../soak.js';
+import type { Api, Backend } from '../../../src/api/common/api.ts';
+import { etcdApi } from '../../../src/api/etcd/etcd-api.ts';
+import type { Method } from '../../../src/api/grpc/methods.ts';
+import { quorateApi } from '../../../src/api/quorate/quorate-api.ts';
+import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/base/limits.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { nodeClock as clock } from '../../../src/base/node-clock.ts';
+import { decode } from '../../../src/proto/protobuf.ts';
+import { sample } from '../../soak.ts';
 import {
   callBatch,
   callGrpc,
   jsonOf,
   openBatch,
   requestBytes,
-} from '../../support/access/callers.js';
-import * as operations from '../../support/access/operations.js';
-import { call } from '../../support/api/batch-line.js';
-import { EtcdClient } from '../../support/etcd/etcd-client.js';
-import { within } from '../../support/process/servers.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
+} from '../../support/access/callers.ts';
+import * as operations from '../../support/access/operations.ts';
+import { call } from '../../support/api/batch-line.ts';
+import { EtcdClient } from '../../support/etcd/etcd-client.ts';
+import { within } from '../../support/process/servers.ts';
+import { ZkClient } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
 
 /** A little below the limits of etcd's requests and of ZooKeeper's, bytes. */
 const grpcBytes = 1_570_000;

@@ -5,7 +5,7 @@
 import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../support/process/free-port.js';
+import { freePort } from '../../support/process/free-port.ts';
 
 function listening(port: number): Promise<net.Server> {
   return new Promise((resolve, reject) => {

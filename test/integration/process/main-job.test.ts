@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { recordsAt, Servers } from '../../support/process/servers.js';
+import { recordsAt, Servers } from '../../support/process/servers.ts';
 
 test('writes go on when the leader is killed, and a server that joins gets them all', async () => {
   const servers = await Servers.cluster(3, ['--stabilisation', '300']);

@@ -16,8 +16,8 @@ import * as path from 'node:path';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Servers } from '../../support/process/servers.js';
-import { blocksOf } from './code-blocks.js';
+import { Servers } from '../../support/process/servers.ts';
+import { blocksOf } from './code-blocks.ts';
 
 /** What a program may need beyond an empty one to import the client, connect and get a key. */
 const startMillisMax = 300;

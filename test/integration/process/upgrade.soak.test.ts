@@ -12,16 +12,16 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import { connect as connectNow } from '../../../src/client/connect.js';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
-import { connectEtcd } from '../../bench/peers/etcd-client.js';
-import { connectZooKeeper } from '../../bench/peers/zookeeper-client.js';
-import { testWith } from '../../requirements.js';
-import { eventually } from '../../support/process/eventually.js';
-import { buildOlderVersion, history, isSameBuild } from '../../support/process/older-version.js';
-import { recordsAt, type ServerProcess, Servers } from '../../support/process/servers.js';
-import { SeenEvents, TestFleet, untilAllMet } from '../../support/server/test-fleet.js';
+import type { Client } from '../../../src/client/client.ts';
+import { connect as connectNow } from '../../../src/client/connect.ts';
+import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { connectEtcd } from '../../bench/peers/etcd-client.ts';
+import { connectZooKeeper } from '../../bench/peers/zookeeper-client.ts';
+import { testWith } from '../../requirements.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { buildOlderVersion, history, isSameBuild } from '../../support/process/older-version.ts';
+import { recordsAt, type ServerProcess, Servers } from '../../support/process/servers.ts';
+import { SeenEvents, TestFleet, untilAllMet } from '../../support/server/test-fleet.ts';
 
 const test = testWith(history);
 
@@ -109,7 +109,7 @@ async function upgradeUnderLoad(secret: string | undefined): Promise<void> {
   const servers = new Servers(secret === undefined ? [...flags, '--open'] : flags, secret);
   const program = join(older, 'bin/quorate.js');
   const library = pathToFileURL(join(older, 'dist/program/index.js')).href;
-  const { connect } = (await import(library)) as typeof import('../../../src/index.js');
+  const { connect } = (await import(library)) as typeof import('../../../src/index.ts');
   let client: Client | null = null;
   try {
     for (const name of ['a', 'b', 'c']) {

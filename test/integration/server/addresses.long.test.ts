@@ -9,11 +9,11 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ServerOptions } from '../../../src/server/embed.js';
-import type { Server } from '../../../src/server/server.js';
-import { testWith } from '../../requirements.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { within } from '../../support/transport/transport-world.js';
+import type { ServerOptions } from '../../../src/server/embed.ts';
+import type { Server } from '../../../src/server/server.ts';
+import { testWith } from '../../requirements.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { within } from '../../support/transport/transport-world.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-addresses-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));

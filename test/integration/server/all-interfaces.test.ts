@@ -8,15 +8,15 @@ import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import type { ServerOptions } from '../../../src/server/embed.js';
-import { translateEtcdFlags } from '../../../src/tools/migrate/etcd/etcd-flags.js';
-import { EtcdSettings } from '../../../src/tools/migrate/etcd/etcd-settings.js';
-import { ipv6, testWith } from '../../requirements.js';
-import { imageEnvironment } from '../../support/deploy/pod.js';
-import { freePort } from '../../support/process/free-port.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { ServerOptions } from '../../../src/server/embed.ts';
+import { translateEtcdFlags } from '../../../src/tools/migrate/etcd/etcd-flags.ts';
+import { EtcdSettings } from '../../../src/tools/migrate/etcd/etcd-settings.ts';
+import { ipv6, testWith } from '../../requirements.ts';
+import { imageEnvironment } from '../../support/deploy/pod.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 async function accepts(host: string, port: number): Promise<boolean> {
   const socket = createConnection({ host, port });

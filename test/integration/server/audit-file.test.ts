@@ -5,13 +5,13 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Audit } from '../../../src/api/auth/audit.js';
-import type { Clock } from '../../../src/base/clock.js';
-import { silentLog } from '../../../src/base/log.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { AuditFile } from '../../../src/server/auth/audit-file.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { Audit } from '../../../src/api/auth/audit.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { AuditFile } from '../../../src/server/auth/audit-file.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 test('a server that cannot write its audit log does not start', () =>
   withDirectory(async (data) => {

@@ -8,25 +8,25 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { Store } from '../../../src/base/store.js';
-import { type Client, connect } from '../../../src/client/connect.js';
-import type { Server } from '../../../src/server/server.js';
-import { bulkTables } from '../../../src/state/rows/tables.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import type { Store } from '../../../src/base/store.ts';
+import { type Client, connect } from '../../../src/client/connect.ts';
+import type { Server } from '../../../src/server/server.ts';
+import { bulkTables } from '../../../src/state/rows/tables.ts';
 import {
   type BackupSummary,
   readWhole,
   saveBackup,
   verifyBackup,
-} from '../../../src/tools/backup/backup.js';
-import { restoreBackup, restoreFrom, sourceOf } from '../../../src/tools/backup/restore-backup.js';
-import { saveFile } from '../../../src/tools/backup/save-file.js';
-import { withDamageCheck, withStoreIn } from '../../../src/tools/temporary-store.js';
-import { verifyDirectory } from '../../../src/tools/verify/verify.js';
-import { MemoryStore } from '../../sim/env/memory-store.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { FailingStore } from '../../support/storage/failing-store.js';
+} from '../../../src/tools/backup/backup.ts';
+import { restoreBackup, restoreFrom, sourceOf } from '../../../src/tools/backup/restore-backup.ts';
+import { saveFile } from '../../../src/tools/backup/save-file.ts';
+import { withDamageCheck, withStoreIn } from '../../../src/tools/temporary-store.ts';
+import { verifyDirectory } from '../../../src/tools/verify/verify.ts';
+import { MemoryStore } from '../../sim/env/memory-store.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { FailingStore } from '../../support/storage/failing-store.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));
 const file = path.join(directory, 'one.backup');

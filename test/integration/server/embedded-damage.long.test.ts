@@ -7,13 +7,13 @@ import { EventEmitter, once } from 'node:events';
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { currentFile } from '../../../src/storage/store/store-files.js';
-import { eventually } from '../../support/process/eventually.js';
-import { within } from '../../support/process/servers.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { CollectedLog } from '../../support/transport/transport-world.js';
+import { connect } from '../../../src/client/connect.ts';
+import { currentFile } from '../../../src/storage/store/store-files.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { within } from '../../support/process/servers.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { CollectedLog } from '../../support/transport/transport-world.ts';
 
 test('a client in the same process reads a damaged value', () =>
   withDirectory(async (data) => {

@@ -12,19 +12,19 @@ import * as path from 'node:path';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { directoryAt } from '../../../src/server/data-directory/directory-access.js';
-import type { ServerOptions } from '../../../src/server/embed.js';
-import type { Server } from '../../../src/server/server.js';
+import { connect } from '../../../src/client/connect.ts';
+import { directoryAt } from '../../../src/server/data-directory/directory-access.ts';
+import type { ServerOptions } from '../../../src/server/embed.ts';
+import type { Server } from '../../../src/server/server.ts';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
-} from '../../../src/storage/directory/directory-files.js';
-import { promised } from '../../../src/storage/disk/disk-errors.js';
-import { AuthClient } from '../../support/etcd/auth-client.js';
-import { freePort } from '../../support/process/free-port.js';
-import { createTestServer } from '../../support/server/test-server.js';
+} from '../../../src/storage/directory/directory-files.ts';
+import { promised } from '../../../src/storage/disk/disk-errors.ts';
+import { AuthClient } from '../../support/etcd/auth-client.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-life-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));

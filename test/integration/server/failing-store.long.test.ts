@@ -12,27 +12,27 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { hasCode } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import type { Entry } from '../../../src/raft/types.js';
-import { Backups } from '../../../src/server/backup/backups.js';
-import type { AgentReport } from '../../../src/server/backup/commands.js';
-import { type BackupSummary, saveBackup } from '../../../src/tools/backup/backup.js';
-import { runRound } from '../../../src/tools/backup/continuous/agent.js';
+import { hasCode } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import type { Entry } from '../../../src/raft/types.ts';
+import { Backups } from '../../../src/server/backup/backups.ts';
+import type { AgentReport } from '../../../src/server/backup/commands.ts';
+import { type BackupSummary, saveBackup } from '../../../src/tools/backup/backup.ts';
+import { runRound } from '../../../src/tools/backup/continuous/agent.ts';
 import {
   onlyCluster,
   type RecoveryTarget,
   restoreToPoint,
-} from '../../../src/tools/backup/continuous/recovery.js';
-import { patienceMillis } from '../../../src/tools/backup/continuous/retrying-store.js';
-import { Shipper } from '../../../src/tools/backup/continuous/shipper.js';
-import { writeOnce } from '../../../src/tools/backup/continuous/write-once.js';
-import { sample } from '../../soak.js';
-import { type Call, type Fault, faults, OddS3 } from '../../support/backup/odd-s3.js';
-import { FakeClock } from '../../support/fake-clock.js';
-import { CollectedLog } from '../../support/transport/transport-world.js';
-import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
+} from '../../../src/tools/backup/continuous/recovery.ts';
+import { patienceMillis } from '../../../src/tools/backup/continuous/retrying-store.ts';
+import { Shipper } from '../../../src/tools/backup/continuous/shipper.ts';
+import { writeOnce } from '../../../src/tools/backup/continuous/write-once.ts';
+import { sample } from '../../soak.ts';
+import { type Call, type Fault, faults, OddS3 } from '../../support/backup/odd-s3.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { CollectedLog } from '../../support/transport/transport-world.ts';
+import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.ts';
 
 const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
 const rng = new Rng(seed);

@@ -6,8 +6,8 @@ import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 /** Creates an old file, and checks that a server leaves it. @returns how its start went */
 async function startBeside(data: string, name: string): Promise<string> {

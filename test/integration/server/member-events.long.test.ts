@@ -6,12 +6,12 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { quorate } from '../../support/process/commands.js';
-import { eventually } from '../../support/process/eventually.js';
-import { freePort } from '../../support/process/free-port.js';
-import { Servers } from '../../support/process/servers.js';
-import { SeenEvents, TestFleet, untilAllMet } from '../../support/server/test-fleet.js';
+import { connect } from '../../../src/client/connect.ts';
+import { quorate } from '../../support/process/commands.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { Servers } from '../../support/process/servers.ts';
+import { SeenEvents, TestFleet, untilAllMet } from '../../support/server/test-fleet.ts';
 
 test('servers and clients see joins, tags and leaves, and a slow loop the present', async () => {
   await using fleet = new TestFleet();

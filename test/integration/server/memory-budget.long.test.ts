@@ -8,10 +8,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { memoryBudget } from '../../../src/server/settings/memory-budget.js';
-import { checkMemory, checkSpace } from '../../../src/tools/doctor/machine-checks.js';
-import { createTestServer } from '../../support/server/test-server.js';
+import { connect } from '../../../src/client/connect.ts';
+import { memoryBudget } from '../../../src/server/settings/memory-budget.ts';
+import { checkMemory, checkSpace } from '../../../src/tools/doctor/machine-checks.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-state-bounds-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));

@@ -6,11 +6,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../src/base/text/units.js';
-import type { QuorateError, Server } from '../../../src/index.js';
-import { eventually } from '../../support/process/eventually.js';
-import { TestFleet, untilAllMet } from '../../support/server/test-fleet.js';
-import { CollectedLog } from '../../support/transport/transport-world.js';
+import { mebibyte } from '../../../src/base/text/units.ts';
+import type { QuorateError, Server } from '../../../src/index.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { TestFleet, untilAllMet } from '../../support/server/test-fleet.ts';
+import { CollectedLog } from '../../support/transport/transport-world.ts';
 
 const fleet = new TestFleet();
 const log = new CollectedLog();

@@ -9,19 +9,19 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { generateBackupKey, readBackupKeys } from '../../../src/server/backup/backup-keys.js';
-import { temporaryNameFor } from '../../../src/server/backup/commands.js';
-import { runAgent } from '../../../src/tools/backup/continuous/agent.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { generateBackupKey, readBackupKeys } from '../../../src/server/backup/backup-keys.ts';
+import { temporaryNameFor } from '../../../src/server/backup/commands.ts';
+import { runAgent } from '../../../src/tools/backup/continuous/agent.ts';
 import {
   BackupFolder,
   restorableSpans,
-} from '../../../src/tools/backup/continuous/backup-folder.js';
-import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.js';
-import { restoreOnce } from '../../../src/tools/backup/continuous/restore-request.js';
-import { sample } from '../../soak.js';
-import { FakeClock } from '../../support/fake-clock.js';
-import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
+} from '../../../src/tools/backup/continuous/backup-folder.ts';
+import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.ts';
+import { restoreOnce } from '../../../src/tools/backup/continuous/restore-request.ts';
+import { sample } from '../../soak.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.ts';
 
 function errorOf(work: Promise<unknown>): Promise<string> {
   return work.then(

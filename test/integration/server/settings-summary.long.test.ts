@@ -7,17 +7,17 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { settingsBytesMax } from '../../../src/base/encoding/text-limits.js';
-import { statusText } from '../../../src/cli/cluster/status-text.js';
-import { differingSettings } from '../../../src/cluster/wiring/status.js';
-import { generateBackupKey } from '../../../src/server/backup/backup-keys.js';
-import type { ServerConfig } from '../../../src/server/settings/config.js';
-import { settings } from '../../../src/server/settings/settings.js';
-import { settingsSummary } from '../../../src/server/settings/settings-summary.js';
-import { checkCluster } from '../../../src/tools/doctor/cluster-checks.js';
-import type { MemberRecord } from '../../../src/transport/messages/member-record.js';
-import { Servers } from '../../support/process/servers.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import { settingsBytesMax } from '../../../src/base/encoding/text-limits.ts';
+import { statusText } from '../../../src/cli/cluster/status-text.ts';
+import { differingSettings } from '../../../src/cluster/wiring/status.ts';
+import { generateBackupKey } from '../../../src/server/backup/backup-keys.ts';
+import type { ServerConfig } from '../../../src/server/settings/config.ts';
+import { settings } from '../../../src/server/settings/settings.ts';
+import { settingsSummary } from '../../../src/server/settings/settings-summary.ts';
+import { checkCluster } from '../../../src/tools/doctor/cluster-checks.ts';
+import type { MemberRecord } from '../../../src/transport/messages/member-record.ts';
+import { Servers } from '../../support/process/servers.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 const defaults = Object.entries(settings).map(([name, { fallback }]) => [name, fallback]);
 

@@ -7,14 +7,14 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Client, connect, type Shards } from '../../../src/index.js';
-import { namesOfRange, rangeOfNames } from '../../../src/state/commands/permission-names.js';
-import { password, withStage } from '../../support/access/stage.js';
-import { errorOf } from '../../support/client/world.js';
-import { eventually } from '../../support/process/eventually.js';
-import { freePort } from '../../support/process/free-port.js';
-import { TestFleet } from '../../support/server/test-fleet.js';
-import { text } from '../../support/state/fixtures.js';
+import { type Client, connect, type Shards } from '../../../src/index.ts';
+import { namesOfRange, rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import { password, withStage } from '../../support/access/stage.ts';
+import { errorOf } from '../../support/client/world.ts';
+import { eventually } from '../../support/process/eventually.ts';
+import { freePort } from '../../support/process/free-port.ts';
+import { TestFleet } from '../../support/server/test-fleet.ts';
+import { text } from '../../support/state/fixtures.ts';
 
 const timeoutMillis = 60_000;
 

@@ -6,21 +6,21 @@
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { QuorateError } from '../../../src/base/errors.js';
-import { type Client, connect } from '../../../src/client/connect.js';
-import type { BackupKeys } from '../../../src/server/backup/backup-keys.js';
-import type { Server } from '../../../src/server/server.js';
-import { saveBackup } from '../../../src/tools/backup/backup.js';
-import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.js';
-import { DirectoryStore } from '../../../src/tools/backup/continuous/object-store.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import { type Client, connect } from '../../../src/client/connect.ts';
+import type { BackupKeys } from '../../../src/server/backup/backup-keys.ts';
+import type { Server } from '../../../src/server/server.ts';
+import { saveBackup } from '../../../src/tools/backup/backup.ts';
+import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.ts';
+import { DirectoryStore } from '../../../src/tools/backup/continuous/object-store.ts';
 import {
   type RecoveryTarget,
   restoreToPoint,
-} from '../../../src/tools/backup/continuous/recovery.js';
-import { RetryingStore } from '../../../src/tools/backup/continuous/retrying-store.js';
-import { Shipper } from '../../../src/tools/backup/continuous/shipper.js';
-import { StoreClock } from '../../support/backup/store-clock.js';
-import { createTestServer } from '../../support/server/test-server.js';
+} from '../../../src/tools/backup/continuous/recovery.ts';
+import { RetryingStore } from '../../../src/tools/backup/continuous/retrying-store.ts';
+import { Shipper } from '../../../src/tools/backup/continuous/shipper.ts';
+import { StoreClock } from '../../support/backup/store-clock.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 export const hourMillis = 3_600_000;
 

@@ -5,34 +5,34 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { connect } from '../../../src/client/connect.js';
-import type { Entry, LogBase, Membership } from '../../../src/raft/types.js';
-import { restoreMachine } from '../../../src/replica/consensus/restore.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { Command } from '../../../src/state/commands/commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { StateChunks } from '../../../src/state/snapshots/state-codec.js';
-import { machineVersions } from '../../../src/state/versions.js';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { connect } from '../../../src/client/connect.ts';
+import type { Entry, LogBase, Membership } from '../../../src/raft/types.ts';
+import { restoreMachine } from '../../../src/replica/consensus/restore.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../src/state/commands/commands.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { StateChunks } from '../../../src/state/snapshots/state-codec.ts';
+import { machineVersions } from '../../../src/state/versions.ts';
 import {
   type Identity,
   loadIdentity,
   saveAddressBook,
   saveBootstrap,
-} from '../../../src/storage/directory/directory-files.js';
-import type { Done } from '../../../src/storage/disk/disk.js';
-import { promised } from '../../../src/storage/disk/disk-errors.js';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
-import { reserveName } from '../../../src/storage/log/disk-space-guard.js';
-import { type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
-import { writeWhole } from '../../../src/storage/segments/segment-files.js';
-import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
-import { saveBackup } from '../../../src/tools/backup/backup.js';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
-import { MemoryStore } from '../../sim/env/memory-store.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { text } from '../../support/state/fixtures.js';
-import { EventLog } from '../../support/storage/wal-fixture.js';
+} from '../../../src/storage/directory/directory-files.ts';
+import type { Done } from '../../../src/storage/disk/disk.ts';
+import { promised } from '../../../src/storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
+import { reserveName } from '../../../src/storage/log/disk-space-guard.ts';
+import { type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
+import { writeWhole } from '../../../src/storage/segments/segment-files.ts';
+import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.ts';
+import { saveBackup } from '../../../src/tools/backup/backup.ts';
+import { restoreBackup } from '../../../src/tools/backup/restore-backup.ts';
+import { MemoryStore } from '../../sim/env/memory-store.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { text } from '../../support/state/fixtures.ts';
+import { EventLog } from '../../support/storage/wal-fixture.ts';
 
 const segmentBytesMax = 8192;
 const disk = new NodeDisk();

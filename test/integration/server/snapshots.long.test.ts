@@ -6,14 +6,14 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Log, LogFields } from '../../../src/base/log.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { connect } from '../../../src/client/connect.js';
-import { closeOpened } from '../../../src/replica/data-directory.js';
-import { openDataDirectory } from '../../../src/server/data-directory/data-directory.js';
-import type { Server } from '../../../src/server/server.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
+import type { Log, LogFields } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { connect } from '../../../src/client/connect.ts';
+import { closeOpened } from '../../../src/replica/data-directory.ts';
+import { openDataDirectory } from '../../../src/server/data-directory/data-directory.ts';
+import type { Server } from '../../../src/server/server.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 
 /** Keeps what is told, with its fields. */
 class TellingLog implements Log {

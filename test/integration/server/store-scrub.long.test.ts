@@ -7,15 +7,15 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../src/base/log.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.js';
-import { storeScrub } from '../../../src/server/data-directory/store-scrub.js';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
-import { Scrubber } from '../../../src/storage/log/scrubber.js';
-import { openStore } from '../../../src/storage/store/lmdb-store.js';
-import { within } from '../../support/process/servers.js';
-import { close, newDirectory, numbered, write } from '../../support/storage/store-fixture.js';
+import { silentLog } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.ts';
+import { storeScrub } from '../../../src/server/data-directory/store-scrub.ts';
+import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
+import { Scrubber } from '../../../src/storage/log/scrubber.ts';
+import { openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { within } from '../../support/process/servers.ts';
+import { close, newDirectory, numbered, write } from '../../support/storage/store-fixture.ts';
 
 test('the scrubber finds a damaged row that nobody reads', async () => {
   const data = newDirectory();

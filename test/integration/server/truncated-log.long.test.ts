@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import { openSurvivor } from '../../../src/tools/backup/force-new-cluster.js';
-import { verifyDirectory } from '../../../src/tools/verify/verify.js';
-import { createTestServer } from '../../support/server/test-server.js';
+import { connect } from '../../../src/client/connect.ts';
+import { openSurvivor } from '../../../src/tools/backup/force-new-cluster.ts';
+import { verifyDirectory } from '../../../src/tools/verify/verify.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 const data = fs.mkdtempSync(join(tmpdir(), 'quorate-truncated-log-'));
 test.after(() => fs.rmSync(data, { recursive: true }));

@@ -12,21 +12,21 @@ import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
+import { Rng } from '../../../src/base/rng.ts';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
-} from '../../../src/storage/directory/directory-files.js';
-import { promised } from '../../../src/storage/disk/disk-errors.js';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
+} from '../../../src/storage/directory/directory-files.ts';
+import { promised } from '../../../src/storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
 import {
   type Finding,
   type VerifiedDirectory,
   verifyDirectory,
-} from '../../../src/tools/verify/verify.js';
-import { sample } from '../../soak.js';
-import { makeSmallDirectory } from './small-directory.js';
+} from '../../../src/tools/verify/verify.ts';
+import { sample } from '../../soak.ts';
+import { makeSmallDirectory } from './small-directory.ts';
 
 /** How many bits are turned; FLIPS=100000 is the long run. */
 const flips = Number(process.env['FLIPS'] ?? sample(200, 1000));

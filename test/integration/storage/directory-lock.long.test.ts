@@ -23,8 +23,8 @@ import {
   type DirectoryLock,
   type DirectoryLockOptions,
   lockDirectory,
-} from '../../../src/storage/directory/directory-lock.js';
-import { namespaces, root, testWith } from '../../requirements.js';
+} from '../../../src/storage/directory/directory-lock.ts';
+import { namespaces, root, testWith } from '../../requirements.ts';
 
 const directories: string[] = [];
 const children: ChildProcess[] = [];

@@ -8,13 +8,13 @@ import { tmpdir } from 'node:os';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Clock } from '../../../src/base/clock.js';
-import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.js';
-import { promised } from '../../../src/storage/disk/disk-errors.js';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
-import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
-import { diskContract } from '../../support/storage/disk-contract.js';
-import { base, commands, EventLog } from '../../support/storage/wal-fixture.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.ts';
+import { promised } from '../../../src/storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
+import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
+import { diskContract } from '../../support/storage/disk-contract.ts';
+import { base, commands, EventLog } from '../../support/storage/wal-fixture.ts';
 
 const roots: string[] = [];
 

@@ -10,12 +10,12 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { pageBytes } from '../../../src/base/encoding/packed-pages.js';
-import { Rng } from '../../../src/base/rng.js';
-import { StoreDamageError } from '../../../src/base/store.js';
-import { openStore } from '../../../src/storage/store/lmdb-store.js';
-import { verifyStore } from '../../../src/storage/store/verifier.js';
-import { sample } from '../../soak.js';
+import { pageBytes } from '../../../src/base/encoding/packed-pages.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { StoreDamageError } from '../../../src/base/store.ts';
+import { openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { verifyStore } from '../../../src/storage/store/verifier.ts';
+import { sample } from '../../soak.ts';
 import {
   assertSame,
   close,
@@ -25,7 +25,7 @@ import {
   text,
   tryWrite,
   write,
-} from '../../support/storage/store-fixture.js';
+} from '../../support/storage/store-fixture.ts';
 
 function script(name: string): string[] {
   return ['--import', 'tsx', new URL(name, import.meta.url).pathname];

@@ -7,26 +7,26 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { pageBytes, unpackPages } from '../../../src/base/encoding/packed-pages.js';
-import { Rng } from '../../../src/base/rng.js';
-import { StoreDamageError, ViewEndedError } from '../../../src/base/store.js';
-import type { StoreImage } from '../../../src/base/store-image.js';
-import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.js';
-import { directoryAt } from '../../../src/server/data-directory/directory-access.js';
-import { verifyStoreFile } from '../../../src/server/data-directory/received-store.js';
-import { encodeSnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
-import { attempted, promised } from '../../../src/storage/disk/disk-errors.js';
-import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
+import { pageBytes, unpackPages } from '../../../src/base/encoding/packed-pages.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { StoreDamageError, ViewEndedError } from '../../../src/base/store.ts';
+import type { StoreImage } from '../../../src/base/store-image.ts';
+import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.ts';
+import { directoryAt } from '../../../src/server/data-directory/directory-access.ts';
+import { verifyStoreFile } from '../../../src/server/data-directory/received-store.ts';
+import { encodeSnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.ts';
+import { attempted, promised } from '../../../src/storage/disk/disk-errors.ts';
+import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
 import {
   type IncomingSnapshot,
   pagesWriteBytesMax,
-} from '../../../src/storage/snapshots/snapshot-store.js';
-import { checkPages } from '../../../src/storage/store/lmdb-pages.js';
-import { type LmdbStore, openStore } from '../../../src/storage/store/lmdb-store.js';
-import { RecordCheck } from '../../../src/storage/store/record-check.js';
-import { adoptFile } from '../../../src/storage/store/store-files.js';
-import { verifyStore } from '../../../src/storage/store/verifier.js';
-import { sample } from '../../soak.js';
+} from '../../../src/storage/snapshots/snapshot-store.ts';
+import { checkPages } from '../../../src/storage/store/lmdb-pages.ts';
+import { type LmdbStore, openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { RecordCheck } from '../../../src/storage/store/record-check.ts';
+import { adoptFile } from '../../../src/storage/store/store-files.ts';
+import { verifyStore } from '../../../src/storage/store/verifier.ts';
+import { sample } from '../../soak.ts';
 import {
   assertSame,
   close,
@@ -36,8 +36,8 @@ import {
   scanned,
   text,
   write,
-} from '../../support/storage/store-fixture.js';
-import { base } from '../../support/storage/wal-fixture.js';
+} from '../../support/storage/store-fixture.ts';
+import { base } from '../../support/storage/wal-fixture.ts';
 
 const runBytes = 64 * pageBytes;
 const header = { clusterId: 'cluster-1', base, timeMillis: 5, version: 1 };

@@ -4,9 +4,9 @@
  */
 
 import { createInterface } from 'node:readline';
-import { StoreDamageError } from '../../../src/base/store.js';
-import { openStore } from '../../../src/storage/store/lmdb-store.js';
-import { close, numbered, scanned, text } from '../../support/storage/store-fixture.js';
+import { StoreDamageError } from '../../../src/base/store.ts';
+import { openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { close, numbered, scanned, text } from '../../support/storage/store-fixture.ts';
 
 const rows = [...numbered('k', 2000, 40), ...numbered('v', 4, 6000)];
 const all = rows.map(([key, value]) => `${key}=${text(value)}`).join();

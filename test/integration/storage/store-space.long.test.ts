@@ -10,17 +10,17 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { addonPath } from '../../../src/storage/store/addon-path.js';
-import { LmdbFile, loadAddon } from '../../../src/storage/store/lmdb-file.js';
-import { openStore } from '../../../src/storage/store/lmdb-store.js';
-import { storeError, toThrow } from '../../../src/storage/store/store-error.js';
-import { StoreWriter } from '../../../src/storage/store/store-writer.js';
-import { verifyStore } from '../../../src/storage/store/verifier.js';
-import { encodeChunks } from '../../../src/storage/store/write-chunks.js';
-import { linux, namespaces, root, testWith, tool } from '../../requirements.js';
-import { MemoryStore } from '../../sim/env/memory-store.js';
-import { sample, soakWith } from '../../soak.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { addonPath } from '../../../src/storage/store/addon-path.ts';
+import { LmdbFile, loadAddon } from '../../../src/storage/store/lmdb-file.ts';
+import { openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { storeError, toThrow } from '../../../src/storage/store/store-error.ts';
+import { StoreWriter } from '../../../src/storage/store/store-writer.ts';
+import { verifyStore } from '../../../src/storage/store/verifier.ts';
+import { encodeChunks } from '../../../src/storage/store/write-chunks.ts';
+import { linux, namespaces, root, testWith, tool } from '../../requirements.ts';
+import { MemoryStore } from '../../sim/env/memory-store.ts';
+import { sample, soakWith } from '../../soak.ts';
 import {
   assertSame,
   type Change,
@@ -32,7 +32,7 @@ import {
   text,
   tryWrite,
   write,
-} from '../../support/storage/store-fixture.js';
+} from '../../support/storage/store-fixture.ts';
 
 /** Commands of the system, for root. */
 const system = { mount: 'mount', unmount: 'umount' };

@@ -3,8 +3,8 @@
  * N when it is done. With "exit" as its second argument, it exits by itself during a batch.
  */
 
-import { openStore } from '../../../src/storage/store/lmdb-store.js';
-import { numbered, write } from '../../support/storage/store-fixture.js';
+import { openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { numbered, write } from '../../support/storage/store-fixture.ts';
 
 const store = await openStore(process.argv[2] ?? '');
 for (let batch = 1; ; batch++) {

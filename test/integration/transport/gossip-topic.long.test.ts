@@ -9,8 +9,8 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Server, startServer } from '../../support/transport/hostile-world.js';
-import { bytes, within } from '../../support/transport/transport-world.js';
+import { type Server, startServer } from '../../support/transport/hostile-world.ts';
+import { bytes, within } from '../../support/transport/transport-world.ts';
 
 const test = suite('the broadcast');
 

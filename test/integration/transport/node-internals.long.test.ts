@@ -12,11 +12,11 @@ import { TLSSocket } from 'node:tls';
 import { WriteStream } from 'node:tty';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Reader, ReadTurns } from '../../../src/api/admission/read-turns.js';
-import { Http2Session } from '../../../src/api/http/http2-session.js';
-import { sessionValve, streamValve } from '../../../src/api/http/socket-reads.js';
-import { terminal, testWith } from '../../requirements.js';
-import { realClock, within } from '../../support/transport/transport-world.js';
+import { Reader, ReadTurns } from '../../../src/api/admission/read-turns.ts';
+import { Http2Session } from '../../../src/api/http/http2-session.ts';
+import { sessionValve, streamValve } from '../../../src/api/http/socket-reads.ts';
+import { terminal, testWith } from '../../requirements.ts';
+import { realClock, within } from '../../support/transport/transport-world.ts';
 
 /** Runs `body` with both ends of a connection. */
 async function withSockets(body: (client: Socket, server: Socket) => unknown): Promise<void> {

@@ -9,18 +9,18 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createClientDialer } from '../../../src/client/connection/client-dialer.js';
-import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.js';
-import type { Transport } from '../../../src/transport/transport.js';
-import { nextText } from '../../support/transport/batch-server.js';
+import { createClientDialer } from '../../../src/client/connection/client-dialer.ts';
+import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.ts';
+import type { Transport } from '../../../src/transport/transport.ts';
+import { nextText } from '../../support/transport/batch-server.ts';
 import {
   bytes,
   CollectedLog,
   Owner,
   realClock,
   within,
-} from '../../support/transport/transport-world.js';
+} from '../../support/transport/transport-world.ts';
 
 const test = suite('transports in processes');
 

@@ -27,13 +27,13 @@
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { digestOf, RandomRequests } from '../../support/zookeeper/random-requests.js';
-import { RealZooKeeper, testWithZooKeeper } from '../../support/zookeeper/real-zookeeper.js';
-import { type Answer, askWord, type Hello, ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { digestOf, RandomRequests } from '../../support/zookeeper/random-requests.ts';
+import { RealZooKeeper, testWithZooKeeper } from '../../support/zookeeper/real-zookeeper.ts';
+import { type Answer, askWord, type Hello, ZkClient } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 const count = Number(process.env['COUNT'] ?? 1500);

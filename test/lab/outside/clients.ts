@@ -8,13 +8,13 @@ import { EventEmitter } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { go, goEnvironment } from '../../compat/go-programs.js';
-import { outputOf } from '../../compat/suite.js';
-import { findPython } from '../../requirements.js';
-import { within } from '../../support/process/servers.js';
-import type { Lab } from '../lab.js';
-import type { Entry } from './history.js';
-import { type Workload, workloadDefaults } from './workload.js';
+import { go, goEnvironment } from '../../compat/go-programs.ts';
+import { outputOf } from '../../compat/suite.ts';
+import { findPython } from '../../requirements.ts';
+import { within } from '../../support/process/servers.ts';
+import type { Lab } from '../lab.ts';
+import type { Entry } from './history.ts';
+import { type Workload, workloadDefaults } from './workload.ts';
 
 const protocols = ['library', 'etcd', 'zookeeper'] as const;
 

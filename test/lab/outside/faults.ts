@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Rng } from '../../../src/base/rng.js';
-import type { Lab } from '../lab.js';
-import type { Clients } from './clients.js';
-import type { Machine } from './machine.js';
-import { workloadDefaults } from './workload.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Lab } from '../lab.ts';
+import type { Clients } from './clients.ts';
+import type { Machine } from './machine.ts';
+import { workloadDefaults } from './workload.ts';
 
 /** What a fault works with. */
 export interface Scene {

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Entry, findViolation, type Write } from './history.js';
+import { type Entry, findViolation, type Write } from './history.ts';
 
 /** Each operation takes five microseconds. */
 const at = (begun: number) => ({ client: 'ann', register: 'r', begun, ended: begun + 5 });

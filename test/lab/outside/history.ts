@@ -8,7 +8,7 @@
  * each register alone (Herlihy and Wing 1990, theorem 1).
  */
 
-import { type Ordered, orderFault } from '../../sim/checkers/linearizability.js';
+import { type Ordered, orderFault } from '../../sim/checkers/linearizability.ts';
 
 interface Operation {
   readonly client: string;

@@ -5,10 +5,10 @@
 
 import { createHash, randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type * as library from '../../../src/index.js';
-import { nowMicros } from '../agent-calls.js';
-import type { Entry, Write } from './history.js';
-import { largeBytes, type Workload } from './workload.js';
+import type * as library from '../../../src/index.ts';
+import { nowMicros } from '../agent-calls.ts';
+import type { Entry, Write } from './history.ts';
+import { largeBytes, type Workload } from './workload.ts';
 
 const built = new URL('../../../dist/program/index.js', import.meta.url).href;
 const { connect, QuorateError } = (await import(built)) as typeof library;

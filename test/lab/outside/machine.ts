@@ -4,12 +4,12 @@
  */
 
 import * as fs from 'node:fs';
-import { findFaketime } from '../../requirements.js';
-import { Disk } from '../disks.js';
-import type { Lab } from '../lab.js';
-import type { LabServer, LabStart } from '../lab-server.js';
-import { limitMemory } from '../memory-limits.js';
-import { type Zone, zoneOf } from '../zone-cluster.js';
+import { findFaketime } from '../../requirements.ts';
+import { Disk } from '../disks.ts';
+import type { Lab } from '../lab.ts';
+import type { LabServer, LabStart } from '../lab-server.ts';
+import { limitMemory } from '../memory-limits.ts';
+import { type Zone, zoneOf } from '../zone-cluster.ts';
 
 /** The least that the documentation asks for. */
 export const memoryMiB = 512;

@@ -8,22 +8,22 @@
  */
 
 import { join } from 'node:path';
-import { Rng } from '../../../src/base/rng.js';
-import { mebibyte } from '../../../src/base/text/units.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { go } from '../../compat/go-programs.js';
-import { faketime, findPython, type Requirement, succeeds, tool } from '../../requirements.js';
-import { buildOlderVersion, history } from '../../support/process/older-version.js';
-import type { Lab } from '../lab.js';
-import { diskRequirements } from '../lab-requirements.js';
-import { program } from '../lab-server.js';
-import { memoryLimits } from '../memory-limits.js';
-import { assertAllRun, assertOneLeaderPerTerm } from '../trial.js';
-import { Clients } from './clients.js';
-import { type FaultName, faultNames, faults } from './faults.js';
-import { type Entry, findViolation } from './history.js';
-import { Machine, memoryMiB } from './machine.js';
-import { largeBytes } from './workload.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { mebibyte } from '../../../src/base/text/units.ts';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { go } from '../../compat/go-programs.ts';
+import { faketime, findPython, type Requirement, succeeds, tool } from '../../requirements.ts';
+import { buildOlderVersion, history } from '../../support/process/older-version.ts';
+import type { Lab } from '../lab.ts';
+import { diskRequirements } from '../lab-requirements.ts';
+import { program } from '../lab-server.ts';
+import { memoryLimits } from '../memory-limits.ts';
+import { assertAllRun, assertOneLeaderPerTerm } from '../trial.ts';
+import { Clients } from './clients.ts';
+import { type FaultName, faultNames, faults } from './faults.ts';
+import { type Entry, findViolation } from './history.ts';
+import { Machine, memoryMiB } from './machine.ts';
+import { largeBytes } from './workload.ts';
 
 /** What the test needs. */
 export const outsideRequirements: readonly Requirement[] = [

@@ -11,12 +11,12 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
-import { mutants } from '../../mutants/mutants.js';
-import { patched } from '../../mutants/source-patch.js';
-import { testWith } from '../../requirements.js';
-import { inLab } from '../lab.js';
-import type { FaultName } from './faults.js';
-import { outsideRequirements, outsideServers, runOutside } from './outside.js';
+import { mutants } from '../../mutants/mutants.ts';
+import { patched } from '../../mutants/source-patch.ts';
+import { testWith } from '../../requirements.ts';
+import { inLab } from '../lab.ts';
+import type { FaultName } from './faults.ts';
+import { outsideRequirements, outsideServers, runOutside } from './outside.ts';
 
 const test = testWith(...outsideRequirements);
 

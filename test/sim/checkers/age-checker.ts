@@ -3,12 +3,12 @@
  * of changes of leader and wall clocks. After the end of all faults, old ones are trimmed soon.
  */
 
-import type { Index } from '../../../src/raft/types.js';
-import type { ApplyMeta, Command } from '../../../src/state/commands/commands.js';
-import type { Marks } from '../marks.js';
-import type { MachineModel } from '../models/machine-model.js';
-import type { AppendTime } from './append-times.js';
-import { demand } from './violation.js';
+import type { Index } from '../../../src/raft/types.ts';
+import type { ApplyMeta, Command } from '../../../src/state/commands/commands.ts';
+import type { Marks } from '../marks.ts';
+import type { MachineModel } from '../models/machine-model.ts';
+import type { AppendTime } from './append-times.ts';
+import { demand } from './violation.ts';
 
 /** Maximum delay of a trim, milliseconds. The age counts from the first reading after a record, up
  * to a second later. The trim follows a reading up to a second late. Both must be committed. */

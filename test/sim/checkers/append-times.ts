@@ -2,9 +2,9 @@
  * Records when leaders append entries, in true time, for the checkers of time.
  */
 
-import type { Entry, Index, Term } from '../../../src/raft/types.js';
-import type { ApplyMeta } from '../../../src/state/commands/commands.js';
-import type { FastestClock } from './fastest-clock.js';
+import type { Entry, Index, Term } from '../../../src/raft/types.ts';
+import type { ApplyMeta } from '../../../src/state/commands/commands.ts';
+import type { FastestClock } from './fastest-clock.ts';
 
 /** When a leader appended an entry. */
 export interface AppendTime {

@@ -9,15 +9,15 @@ import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
 import type {
   BootstrapMember,
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../src/proto/peer/bootstrap-record.js';
-import type { Membership } from '../../../src/raft/types.js';
-import { simSigner } from '../env/sim-signer.js';
-import { BootstrapChecker, sha256 } from './bootstrap-checker.js';
+} from '../../../src/proto/peer/bootstrap-record.ts';
+import type { Membership } from '../../../src/raft/types.ts';
+import { simSigner } from '../env/sim-signer.ts';
+import { BootstrapChecker, sha256 } from './bootstrap-checker.ts';
 
 const [a, b, c] = ['a', 'b', 'c'].map((name) => bootstrapMember(name)) as [
   BootstrapMember,

@@ -12,11 +12,11 @@ import {
   bootstrapBase,
   clusterIdOf,
   type Hash,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
-import type { BootstrapRecord, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
-import type { LogBase, Membership } from '../../../src/raft/types.js';
-import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
-import { demand } from './violation.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { BootstrapRecord, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { LogBase, Membership } from '../../../src/raft/types.ts';
+import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
+import { demand } from './violation.ts';
 
 /** SHA-256, hex. */
 export const sha256: Hash = (bytes) => createHash('sha256').update(bytes).digest('hex');

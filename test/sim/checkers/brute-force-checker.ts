@@ -4,10 +4,10 @@
  * one.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { KeyOperation, KeyReply } from './key-history.js';
-import type { Timed } from './linearizability.js';
-import type { StreamOperation, StreamReply } from './stream-history.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { KeyOperation, KeyReply } from './key-history.ts';
+import type { Timed } from './linearizability.ts';
+import type { StreamOperation, StreamReply } from './stream-history.ts';
 
 /** Every state to which `operation` can lead from `state`; empty: its reply does not fit. */
 type Outcomes<Operation, State> = (state: State, operation: Operation) => readonly State[];

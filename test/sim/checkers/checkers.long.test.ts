@@ -5,19 +5,19 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Configuration, Entry, LogBase } from '../../../src/raft/types.js';
-import type { ApplyMeta } from '../../../src/state/commands/commands.js';
-import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
-import { Marks } from '../marks.js';
-import { MachineModel } from '../models/machine-model.js';
-import { ClientChecker } from './client-checker.js';
-import { CommitChecker } from './commit-checker.js';
-import { ConfigurationChecker } from './configuration-checker.js';
-import { LogChecker } from './log-checker.js';
-import { RecoveryChecker } from './recovery-checker.js';
-import { type Persist, TrackedMember } from './tracked-member.js';
-import { Violation } from './violation.js';
-import { VoteChecker } from './vote-checker.js';
+import type { Configuration, Entry, LogBase } from '../../../src/raft/types.ts';
+import type { ApplyMeta } from '../../../src/state/commands/commands.ts';
+import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
+import { Marks } from '../marks.ts';
+import { MachineModel } from '../models/machine-model.ts';
+import { ClientChecker } from './client-checker.ts';
+import { CommitChecker } from './commit-checker.ts';
+import { ConfigurationChecker } from './configuration-checker.ts';
+import { LogChecker } from './log-checker.ts';
+import { RecoveryChecker } from './recovery-checker.ts';
+import { type Persist, TrackedMember } from './tracked-member.ts';
+import { Violation } from './violation.ts';
+import { VoteChecker } from './vote-checker.ts';
 
 function configuration(voters: readonly number[], outgoing: readonly number[] = []): Configuration {
   return {

@@ -4,8 +4,8 @@
  * as its own. The world tests for it after every event.
  */
 
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Input } from '../../../src/raft/inputs.js';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Input } from '../../../src/raft/inputs.ts';
 import type {
   Entry,
   Index,
@@ -13,35 +13,35 @@ import type {
   MemberChange,
   MemberId,
   Term,
-} from '../../../src/raft/types.js';
-import type { Driver } from '../../../src/replica/consensus/driver.js';
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import type { MachineVersions } from '../../../src/state/versions.js';
-import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
-import { decodeMessage } from '../../../src/transport/messages/message-codec.js';
-import type { Observation } from '../faults/observation.js';
-import type { Mark, Marks } from '../marks.js';
-import { MachineModel } from '../models/machine-model.js';
-import type { Trace } from '../trace.js';
-import type { Place } from '../zones.js';
-import { AgeChecker } from './age-checker.js';
-import { AppendTimes } from './append-times.js';
-import { CommitChecker } from './commit-checker.js';
-import { ConfigurationChecker } from './configuration-checker.js';
-import type { FastestClock } from './fastest-clock.js';
-import type { Watcher } from './hooks.js';
-import { LeaseChecker, type LeaseCheckerDeps } from './lease-checker.js';
-import { LogChecker } from './log-checker.js';
-import { MachineChecker } from './machine-checker.js';
-import { MaintenanceChecker } from './maintenance-checker.js';
-import { Outages } from './outages.js';
-import { QueueChecker } from './queue-checker.js';
-import { RecoveryChecker } from './recovery-checker.js';
-import { StopChecker } from './stop-checker.js';
-import { type Pending, type Persist, prefixHash, TrackedMember } from './tracked-member.js';
-import { demand, Violation } from './violation.js';
-import type { VoteChecker } from './vote-checker.js';
+} from '../../../src/raft/types.ts';
+import type { Driver } from '../../../src/replica/consensus/driver.ts';
+import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import type { MachineVersions } from '../../../src/state/versions.ts';
+import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
+import { decodeMessage } from '../../../src/transport/messages/message-codec.ts';
+import type { Observation } from '../faults/observation.ts';
+import type { Mark, Marks } from '../marks.ts';
+import { MachineModel } from '../models/machine-model.ts';
+import type { Trace } from '../trace.ts';
+import type { Place } from '../zones.ts';
+import { AgeChecker } from './age-checker.ts';
+import { AppendTimes } from './append-times.ts';
+import { CommitChecker } from './commit-checker.ts';
+import { ConfigurationChecker } from './configuration-checker.ts';
+import type { FastestClock } from './fastest-clock.ts';
+import type { Watcher } from './hooks.ts';
+import { LeaseChecker, type LeaseCheckerDeps } from './lease-checker.ts';
+import { LogChecker } from './log-checker.ts';
+import { MachineChecker } from './machine-checker.ts';
+import { MaintenanceChecker } from './maintenance-checker.ts';
+import { Outages } from './outages.ts';
+import { QueueChecker } from './queue-checker.ts';
+import { RecoveryChecker } from './recovery-checker.ts';
+import { StopChecker } from './stop-checker.ts';
+import { type Pending, type Persist, prefixHash, TrackedMember } from './tracked-member.ts';
+import { demand, Violation } from './violation.ts';
+import type { VoteChecker } from './vote-checker.ts';
 
 /** First bytes of the messages that contain a promise (transport/messages/message-codec). */
 const voteReplyCode = 2;

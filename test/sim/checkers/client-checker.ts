@@ -6,19 +6,19 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { KeyResult, KeyValue, StreamState } from '../../../src/base/data.js';
-import type { ReadResult } from '../../../src/client/types/calls.js';
-import type { RangeRead, TransactionResult } from '../../../src/client/types/key-shapes.js';
-import type { StreamRecord } from '../../../src/proto/client/client-messages.js';
-import type { Index } from '../../../src/raft/types.js';
-import type { KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
-import { type KeyModel, type ModelResult, modelResult } from '../../support/state/key-model.js';
-import type { Marks } from '../marks.js';
-import { type KeyState, type MachineModel, textOf } from '../models/machine-model.js';
-import type { ModelRecord, StreamModel } from '../models/stream-model.js';
-import { lockedStream } from '../workloads/lock-work.js';
-import { deadPrefix } from './delivery-checker.js';
-import { demand } from './violation.js';
+import type { KeyResult, KeyValue, StreamState } from '../../../src/base/data.ts';
+import type { ReadResult } from '../../../src/client/types/calls.ts';
+import type { RangeRead, TransactionResult } from '../../../src/client/types/key-shapes.ts';
+import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import type { KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import { type KeyModel, type ModelResult, modelResult } from '../../support/state/key-model.ts';
+import type { Marks } from '../marks.ts';
+import { type KeyState, type MachineModel, textOf } from '../models/machine-model.ts';
+import type { ModelRecord, StreamModel } from '../models/stream-model.ts';
+import { lockedStream } from '../workloads/lock-work.ts';
+import { deadPrefix } from './delivery-checker.ts';
+import { demand } from './violation.ts';
 
 /** The requested records: from a sequence number (0: from the first in that direction) or time. */
 export interface RangeAsked {

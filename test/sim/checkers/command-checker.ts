@@ -5,7 +5,7 @@
  * done. A read has every command that was confirmed before the read began.
  */
 
-import { demand } from './violation.js';
+import { demand } from './violation.ts';
 
 /** Checks the commands of a machine. */
 export class CommandChecker {

@@ -3,11 +3,11 @@
  * disks of dead members count. All members must commit the same entry at each index.
  */
 
-import type { Index, MemberId, Term } from '../../../src/raft/types.js';
-import type { CommittedPrefixes } from './log-checker.js';
-import { moreThanHalf } from './majorities.js';
-import type { TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { Index, MemberId, Term } from '../../../src/raft/types.ts';
+import type { CommittedPrefixes } from './log-checker.ts';
+import { moreThanHalf } from './majorities.ts';
+import type { TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** The one committed log. */
 export class CommitChecker implements CommittedPrefixes {

@@ -4,11 +4,11 @@
  * that follow each other have a member in common in every two of their quorums.
  */
 
-import type { Configuration, Entry, Index, MemberId } from '../../../src/raft/types.js';
-import type { Mark, Marks } from '../marks.js';
-import { moreThanHalf } from './majorities.js';
-import type { TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { Configuration, Entry, Index, MemberId } from '../../../src/raft/types.ts';
+import type { Mark, Marks } from '../marks.ts';
+import { moreThanHalf } from './majorities.ts';
+import type { TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** Reasons for which votes move, in the words of src/cluster/membership/planner/voter-reasons.ts. */
 const marksOfReasons: readonly (readonly [RegExp, Mark])[] = [

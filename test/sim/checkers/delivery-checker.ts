@@ -7,10 +7,10 @@
  * such clock on, only the log shows who holds a record (group-model.ts).
  */
 
-import type { Job } from '../../../src/client/types/group-shapes.js';
-import type { SimProcess } from '../env/sim-process.js';
-import type { World } from '../world.js';
-import { demand } from './violation.js';
+import type { Job } from '../../../src/client/types/group-shapes.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import type { World } from '../world.ts';
+import { demand } from './violation.ts';
 
 /** The queue. */
 export const jobStream = 'jobs';

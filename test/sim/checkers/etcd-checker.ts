@@ -6,16 +6,16 @@
  * request, also after a restart. No header has revision 0. Each error is one that the call may get.
  */
 
-import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import { statusCode } from '../../../src/proto/grpc/grpc-status.js';
+import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
 import {
   connectionLost,
   notSent,
   type Status,
   sentAway,
   stopped,
-} from '../workloads/grpc-channel.js';
-import { demand } from './violation.js';
+} from '../workloads/grpc-channel.ts';
+import { demand } from './violation.ts';
 
 /** Errors that the state of the store causes: code and text. A call lists those that it may get. */
 export const rejections = {

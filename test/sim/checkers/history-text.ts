@@ -7,8 +7,8 @@
  * (from, records, next sequence), `-` for no record.
  */
 
-import type { KeyCall, KeyOperation, KeyReply } from './key-history.js';
-import type { StreamCall, StreamOperation, StreamReply } from './stream-history.js';
+import type { KeyCall, KeyOperation, KeyReply } from './key-history.ts';
+import type { StreamCall, StreamOperation, StreamReply } from './stream-history.ts';
 
 interface LockQueue {
   readonly begun: number;

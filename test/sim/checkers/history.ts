@@ -5,17 +5,17 @@
  * key may have only so many operations, and few with unknown outcome.
  */
 
-import type { KeyValue } from '../../../src/base/data.js';
-import { textOf } from '../models/machine-model.js';
-import { type KeyCall, type KeyOperation, type KeyReply, validateKeys } from './key-history.js';
-import type { Verdict } from './linearizability.js';
+import type { KeyValue } from '../../../src/base/data.ts';
+import { textOf } from '../models/machine-model.ts';
+import { type KeyCall, type KeyOperation, type KeyReply, validateKeys } from './key-history.ts';
+import type { Verdict } from './linearizability.ts';
 import {
   type StreamCall,
   type StreamOperation,
   type StreamReply,
   validateStreams,
-} from './stream-history.js';
-import { Violation } from './violation.js';
+} from './stream-history.ts';
+import { Violation } from './violation.ts';
 
 /** Limits of one key name: operations in total, with unknown outcome, and pending at once. */
 const keyOperationsMax = 150;

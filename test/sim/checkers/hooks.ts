@@ -4,23 +4,23 @@
  * Between runs the wrappers have no effect.
  */
 
-import { MembershipRunner } from '../../../src/cluster/membership/membership-runner.js';
-import { RaftCore } from '../../../src/raft/core.js';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Input } from '../../../src/raft/inputs.js';
-import type { MemberChange, MemberId } from '../../../src/raft/types.js';
-import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.js';
-import { Driver } from '../../../src/replica/consensus/driver.js';
-import { SnapshotSender } from '../../../src/replica/snapshots/snapshot-sender.js';
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
-import { KeyHistory } from '../../../src/state/keys/key-history.js';
-import { KeyIndex } from '../../../src/state/keys/key-index.js';
-import { KeyValues } from '../../../src/state/keys/key-values.js';
-import { Machine } from '../../../src/state/machine.js';
-import { MachineRestoring } from '../../../src/state/restoring.js';
-import type { FrozenState } from '../../../src/state/snapshots/state-rows.js';
-import type { Mark } from '../marks.js';
-import { unplannedReason } from './maintenance-checker.js';
+import { MembershipRunner } from '../../../src/cluster/membership/membership-runner.ts';
+import { RaftCore } from '../../../src/raft/core.ts';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Input } from '../../../src/raft/inputs.ts';
+import type { MemberChange, MemberId } from '../../../src/raft/types.ts';
+import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.ts';
+import { Driver } from '../../../src/replica/consensus/driver.ts';
+import { SnapshotSender } from '../../../src/replica/snapshots/snapshot-sender.ts';
+import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.ts';
+import { KeyHistory } from '../../../src/state/keys/key-history.ts';
+import { KeyIndex } from '../../../src/state/keys/key-index.ts';
+import { KeyValues } from '../../../src/state/keys/key-values.ts';
+import { Machine } from '../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../src/state/restoring.ts';
+import type { FrozenState } from '../../../src/state/snapshots/state-rows.ts';
+import type { Mark } from '../marks.ts';
+import { unplannedReason } from './maintenance-checker.ts';
 
 /** Receives the events. */
 export interface Watcher {

@@ -15,7 +15,7 @@ import {
   searchLimitsDefault,
   type Timed,
   type Verdict,
-} from './linearizability.js';
+} from './linearizability.ts';
 
 /** A client's call on a key. `expected`: the required mod revision (0: absent); null: none. */
 export type KeyCall =

@@ -5,13 +5,13 @@
  * expire. That they end with the same entry on all members is checked by comparing replies.
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { Command } from '../../../src/state/commands/commands.js';
-import type { Marks } from '../marks.js';
-import type { LeaseModel } from '../models/lease-model.js';
-import type { AppendTime } from './append-times.js';
-import type { Outages } from './outages.js';
-import { demand } from './violation.js';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { Command } from '../../../src/state/commands/commands.ts';
+import type { Marks } from '../marks.ts';
+import type { LeaseModel } from '../models/lease-model.ts';
+import type { AppendTime } from './append-times.ts';
+import type { Outages } from './outages.ts';
+import { demand } from './violation.ts';
 
 /** Maximum delay of the end of an expired lease, beside two election timeouts, milliseconds. */
 const lateMillisAllowed = 1000;

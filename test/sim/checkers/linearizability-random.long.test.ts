@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { drawKeys, drawStream, spoil, twinOfKeys, twinOfStreams } from './brute-force-checker.js';
-import { searchKey } from './key-history.js';
-import { searchStream, validateStreams } from './stream-history.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { drawKeys, drawStream, spoil, twinOfKeys, twinOfStreams } from './brute-force-checker.ts';
+import { searchKey } from './key-history.ts';
+import { searchStream, validateStreams } from './stream-history.ts';
 
 const only = process.env['SEED'];
 const seeds = only === undefined ? Array.from({ length: 10_000 }, (_, i) => i + 1) : [Number(only)];

@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { History } from './history.js';
-import { keyHistory, streamHistory } from './history-text.js';
-import { validateKeys } from './key-history.js';
-import { searchStream, validateStreams } from './stream-history.js';
+import { History } from './history.ts';
+import { keyHistory, streamHistory } from './history-text.ts';
+import { validateKeys } from './key-history.ts';
+import { searchStream, validateStreams } from './stream-history.ts';
 
 const goodKeys: readonly [string, string][] = [
   ['nothing was ever there', '0-1 get -'],

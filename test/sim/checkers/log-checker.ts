@@ -3,10 +3,10 @@
  * leaders, no truncation of committed entries, leader completeness.
  */
 
-import type { Index, MemberId, Term } from '../../../src/raft/types.js';
-import type { Marks } from '../marks.js';
-import type { Persist, TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { Index, MemberId, Term } from '../../../src/raft/types.ts';
+import type { Marks } from '../marks.ts';
+import type { Persist, TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** Hashes of all committed prefixes. */
 export interface CommittedPrefixes {

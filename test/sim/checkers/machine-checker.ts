@@ -3,17 +3,17 @@
  * the model, and applies only committed entries. Whole states are compared by hash at intervals.
  */
 
-import type { Index } from '../../../src/raft/types.js';
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import type { MachineVersions } from '../../../src/state/versions.js';
-import { stateHash } from '../../support/state/state-hash.js';
-import type { Marks } from '../marks.js';
-import { type MachineModel, replyWord } from '../models/machine-model.js';
-import type { CommittedPrefixes } from './log-checker.js';
-import { checkSharedEntry } from './shared-entry-checker.js';
-import type { TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { Index } from '../../../src/raft/types.ts';
+import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import type { MachineVersions } from '../../../src/state/versions.ts';
+import { stateHash } from '../../support/state/state-hash.ts';
+import type { Marks } from '../marks.ts';
+import { type MachineModel, replyWord } from '../models/machine-model.ts';
+import type { CommittedPrefixes } from './log-checker.ts';
+import { checkSharedEntry } from './shared-entry-checker.ts';
+import type { TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** Number of entries between two comparisons of whole states. */
 const hashEvery = 512;

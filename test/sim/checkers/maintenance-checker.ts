@@ -4,12 +4,12 @@
  * those that are drained.
  */
 
-import type { Configuration, MemberId, MemberInfo } from '../../../src/raft/types.js';
-import type { Marks } from '../marks.js';
-import type { Place } from '../zones.js';
-import { moreThanHalf } from './majorities.js';
-import type { TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { Configuration, MemberId, MemberInfo } from '../../../src/raft/types.ts';
+import type { Marks } from '../marks.ts';
+import type { Place } from '../zones.ts';
+import { moreThanHalf } from './majorities.ts';
+import type { TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** The reason of changes that the simulator makes past the planner. They may do anything. */
 export const unplannedReason = 'the director wants it';

@@ -5,14 +5,14 @@
  * there, each with its present tags.
  */
 
-import type { Clock } from '../../../src/base/clock.js';
-import type { ClusterNode } from '../../../src/cluster/wiring/cluster-node.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import type { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
 import {
   type ClusterMember,
   type MemberEvent,
   ToldMembers,
-} from '../../../src/proto/client/member-events.js';
-import { demand } from './violation.js';
+} from '../../../src/proto/client/member-events.ts';
+import { demand } from './violation.ts';
 
 /** The reader pauses this long after every third event, milliseconds, so that it falls behind. */
 const pauseMillis = 150;

@@ -3,8 +3,8 @@
  * little to fill the budget, so its limits are in test/unit/api/admission/client-memory.test.ts.
  */
 
-import type { Account, ClientMemory } from '../../../src/api/admission/client-memory.js';
-import { demand } from './violation.js';
+import type { Account, ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import { demand } from './violation.ts';
 
 /** A connection without a call has no memory. */
 export function checkIdle({ transitBytes, keptBytes }: Account): void {

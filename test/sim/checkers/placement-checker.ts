@@ -4,9 +4,9 @@
  * src/cluster/membership/planner, and it knows the true places.
  */
 
-import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.js';
-import type { Place } from '../zones.js';
-import { moreThanHalf } from './majorities.js';
+import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import type { Place } from '../zones.ts';
+import { moreThanHalf } from './majorities.ts';
 
 /** A member of the configuration. */
 export interface Placed extends Place {

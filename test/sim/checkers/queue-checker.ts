@@ -4,12 +4,12 @@
  * and of clocks. Who gets which record is checked by comparing replies with the model.
  */
 
-import type { Index } from '../../../src/raft/types.js';
-import type { ApplyMeta, Command } from '../../../src/state/commands/commands.js';
-import type { Marks } from '../marks.js';
-import { type MachineModel, textOf } from '../models/machine-model.js';
-import type { AppendTime } from './append-times.js';
-import { demand } from './violation.js';
+import type { Index } from '../../../src/raft/types.ts';
+import type { ApplyMeta, Command } from '../../../src/state/commands/commands.ts';
+import type { Marks } from '../marks.ts';
+import { type MachineModel, textOf } from '../models/machine-model.ts';
+import type { AppendTime } from './append-times.ts';
+import { demand } from './violation.ts';
 
 /** Checks delays and idempotency keys against true time. */
 export class QueueChecker {

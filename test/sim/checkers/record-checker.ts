@@ -4,12 +4,12 @@
  * what a compaction, the cleaner or a transfer has lost.
  */
 
-import type { Entry } from '../../../src/raft/types.js';
-import { recordsIn } from '../../../src/state/commands/command-codec.js';
-import type { Machine } from '../../../src/state/machine.js';
-import type { RetainedEntry } from '../../../src/state/streams/retained-records.js';
-import type { World } from '../world.js';
-import { demand } from './violation.js';
+import type { Entry } from '../../../src/raft/types.ts';
+import { recordsIn } from '../../../src/state/commands/command-codec.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import type { RetainedEntry } from '../../../src/state/streams/retained-records.ts';
+import type { World } from '../world.ts';
+import { demand } from './violation.ts';
 
 /** Longest time for the reads, milliseconds. */
 const readMillisMax = 10_000;

@@ -3,11 +3,11 @@
  * term, vote or entry whose write was completed may be missing, and nothing may be changed.
  */
 
-import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
-import type { Marks } from '../marks.js';
-import type { CommittedPrefixes } from './log-checker.js';
-import { type PrefixLog, prefixHash, type TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
+import type { Marks } from '../marks.ts';
+import type { CommittedPrefixes } from './log-checker.ts';
+import { type PrefixLog, prefixHash, type TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** Checks the result of opening a log, and updates `tracked` to it. */
 export class RecoveryChecker {

@@ -5,10 +5,10 @@
  * the shares differ by at most one.
  */
 
-import type { ShardLock } from '../../../src/client/types/shard-shapes.js';
-import type { SimProcess } from '../env/sim-process.js';
-import type { World } from '../world.js';
-import { demand } from './violation.js';
+import type { ShardLock } from '../../../src/client/types/shard-shapes.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import type { World } from '../world.ts';
+import { demand } from './violation.ts';
 
 /** The stream of fenced writes. Each record ends in `.SHARD.TOKEN`. */
 export const ownedStream = 'owned';

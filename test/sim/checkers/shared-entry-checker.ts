@@ -6,12 +6,12 @@
  * order.
  */
 
-import { encodeCommand, recordsIn } from '../../../src/state/commands/command-codec.js';
-import type { Reply, SharedEntry } from '../../../src/state/commands/commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import type { Marks } from '../marks.js';
-import { textOf } from '../models/machine-model.js';
-import { demand } from './violation.js';
+import { encodeCommand, recordsIn } from '../../../src/state/commands/command-codec.ts';
+import type { Reply, SharedEntry } from '../../../src/state/commands/commands.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import type { Marks } from '../marks.ts';
+import { textOf } from '../models/machine-model.ts';
+import { demand } from './violation.ts';
 
 /** Checks a shared entry that `machine` has just applied. */
 export function checkSharedEntry(

@@ -4,10 +4,10 @@
  * majority. That leader gives the server no vote until one of the two has started again.
  */
 
-import type { MemberChange, MemberId } from '../../../src/raft/types.js';
-import type { Marks } from '../marks.js';
-import type { TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { MemberChange, MemberId } from '../../../src/raft/types.ts';
+import type { Marks } from '../marks.ts';
+import type { TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** Checks the ends of handovers, and the promotions after them. */
 export class StopChecker {

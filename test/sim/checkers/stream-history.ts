@@ -16,7 +16,7 @@ import {
   searchLimitsDefault,
   type Timed,
   type Verdict,
-} from './linearizability.js';
+} from './linearizability.ts';
 
 /** A client's call on a stream. */
 export type StreamCall =

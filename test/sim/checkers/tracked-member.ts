@@ -4,7 +4,7 @@
  * comes from the output of the core and the completed writes of the store.
  */
 
-import type { Effect, Role } from '../../../src/raft/effects.js';
+import type { Effect, Role } from '../../../src/raft/effects.ts';
 import type {
   Configuration,
   Entry,
@@ -12,9 +12,9 @@ import type {
   Index,
   MemberId,
   Term,
-} from '../../../src/raft/types.js';
-import { noMember } from '../../../src/raft/types.js';
-import { mix } from '../trace.js';
+} from '../../../src/raft/types.ts';
+import { noMember } from '../../../src/raft/types.ts';
+import { mix } from '../trace.ts';
 
 /** A persist effect of the core. */
 export type Persist = Extract<Effect, { type: 'persist' }>;

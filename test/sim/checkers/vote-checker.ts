@@ -4,11 +4,11 @@
  * network, so the driver that delays them is checked too.
  */
 
-import type { Message } from '../../../src/raft/messages.js';
-import type { HardState, MemberId } from '../../../src/raft/types.js';
-import { noMember } from '../../../src/raft/types.js';
-import type { TrackedMember } from './tracked-member.js';
-import { demand } from './violation.js';
+import type { Message } from '../../../src/raft/messages.ts';
+import type { HardState, MemberId } from '../../../src/raft/types.ts';
+import { noMember } from '../../../src/raft/types.ts';
+import type { TrackedMember } from './tracked-member.ts';
+import { demand } from './violation.ts';
 
 /** Checks votes and acknowledgements when they are sent. */
 export class VoteChecker {

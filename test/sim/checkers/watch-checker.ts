@@ -5,11 +5,11 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { KeyEvent, WatchedRevision } from '../../../src/client/types/key-shapes.js';
-import type { WatchRequest } from '../../../src/proto/client/client-messages.js';
-import { type KeyModel, type ModelChange, modelPair } from '../../support/state/key-model.js';
-import { textOf } from '../models/machine-model.js';
-import { demand } from './violation.js';
+import type { KeyEvent, WatchedRevision } from '../../../src/client/types/key-shapes.ts';
+import type { WatchRequest } from '../../../src/proto/client/client-messages.ts';
+import { type KeyModel, type ModelChange, modelPair } from '../../support/state/key-model.ts';
+import { textOf } from '../models/machine-model.ts';
+import { demand } from './violation.ts';
 
 /** The request of a watch; `revision` 0: from now on. */
 export type Watched = Omit<WatchRequest, 'credit'>;

@@ -7,10 +7,10 @@
  *  - Nothing is answered that was asked after the session had expired.
  */
 
-import type { Answer, WatchEvent } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
-import type { NodeChange, ZnodeModel } from '../models/znode-model.js';
-import { demand } from './violation.js';
+import type { Answer, WatchEvent } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
+import type { NodeChange, ZnodeModel } from '../models/znode-model.ts';
+import { demand } from './violation.ts';
 
 /** The changes that each kind of watch fires for. `exists` is on a node that did not exist. */
 const firesFor = {

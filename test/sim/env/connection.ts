@@ -4,9 +4,9 @@
  * time.
  */
 
-import type { Handshake } from '../../../src/transport/messages/handshake.js';
-import type { Channel } from '../../../src/transport/transport.js';
-import type { SimProcess } from './sim-process.js';
+import type { Handshake } from '../../../src/transport/messages/handshake.ts';
+import type { Channel } from '../../../src/transport/transport.ts';
+import type { SimProcess } from './sim-process.ts';
 
 /** A packet: frames of one channel, or a step of the handshake. */
 export type Packet =

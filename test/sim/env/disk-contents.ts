@@ -6,7 +6,7 @@
  * as with a journal), or any subset (`weak`).
  */
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/base/rng.ts';
 
 const sector = 512;
 

@@ -3,13 +3,13 @@
  * `Transport`. Time is virtual, and stands still until the test lets it pass.
  */
 
-import { Rng } from '../../../src/base/rng.js';
-import type { PeerId, Transport } from '../../../src/transport/transport.js';
-import { Trace } from '../trace.js';
-import { Network } from './network.js';
-import { inMacroTask, Scheduler } from './scheduler.js';
-import { SimProcess } from './sim-process.js';
-import { SimTransport, type TransportHabits } from './sim-transport.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { PeerId, Transport } from '../../../src/transport/transport.ts';
+import { Trace } from '../trace.ts';
+import { Network } from './network.ts';
+import { inMacroTask, Scheduler } from './scheduler.ts';
+import { SimProcess } from './sim-process.ts';
+import { SimTransport, type TransportHabits } from './sim-transport.ts';
 
 const faultless: TransportHabits = {
   lossPermille: 0,

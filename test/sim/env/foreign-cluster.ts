@@ -4,13 +4,13 @@
  * listens.
  */
 
-import type { MemoryBackup } from '../../support/client/memory-backup.js';
-import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import type { World } from '../world.js';
-import type { ConnectionEnd } from './connection.js';
-import type { Purpose } from './network.js';
-import { SimClientStream } from './sim-client-stream.js';
-import type { SimProcess } from './sim-process.js';
+import type { MemoryBackup } from '../../support/client/memory-backup.ts';
+import { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import type { World } from '../world.ts';
+import type { ConnectionEnd } from './connection.ts';
+import type { Purpose } from './network.ts';
+import { SimClientStream } from './sim-client-stream.ts';
+import type { SimProcess } from './sim-process.ts';
 
 const queueBytesMax = 16 << 20;
 

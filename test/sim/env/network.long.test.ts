@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { breakNetwork } from '../faults/network-faults.js';
-import { Trace } from '../trace.js';
-import { Network } from './network.js';
-import { Scheduler } from './scheduler.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { breakNetwork } from '../faults/network-faults.ts';
+import { Trace } from '../trace.ts';
+import { Network } from './network.ts';
+import { Scheduler } from './scheduler.ts';
 
 const hosts = [1, 2, 3, 4, 5];
 

@@ -5,14 +5,14 @@
  * Invariant: a link with several blocks is free only when all of them are removed.
  */
 
-import { QuorateError } from '../../../src/base/errors.js';
-import type { Rng } from '../../../src/base/rng.js';
-import { bulkChannels } from '../../../src/transport/libp2p/transport-options.js';
-import type { Channel } from '../../../src/transport/transport.js';
-import type { Trace } from '../trace.js';
-import { Connection, type ConnectionEnd, type Packet, type Party } from './connection.js';
-import type { Scheduler } from './scheduler.js';
-import type { SimProcess } from './sim-process.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import type { Rng } from '../../../src/base/rng.ts';
+import { bulkChannels } from '../../../src/transport/libp2p/transport-options.ts';
+import type { Channel } from '../../../src/transport/transport.ts';
+import type { Trace } from '../trace.ts';
+import { Connection, type ConnectionEnd, type Packet, type Party } from './connection.ts';
+import type { Scheduler } from './scheduler.ts';
+import type { SimProcess } from './sim-process.ts';
 
 const hostsMax = 256;
 

@@ -7,19 +7,19 @@
 import type {
   CopyDetector,
   RunConnection,
-} from '../../../src/transport/libp2p/connections/copy-detector.js';
-import { channels } from '../../../src/transport/libp2p/transport-options.js';
+} from '../../../src/transport/libp2p/connections/copy-detector.ts';
+import { channels } from '../../../src/transport/libp2p/transport-options.ts';
 import type {
   Channel,
   Handshake,
   LinkPath,
   PeerId,
   TransportHandlers,
-} from '../../../src/transport/transport.js';
-import { Violation } from '../checkers/violation.js';
-import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
-import type { Network } from './network.js';
-import type { TransportHabits } from './sim-transport.js';
+} from '../../../src/transport/transport.ts';
+import { Violation } from '../checkers/violation.ts';
+import type { ConnectionEnd, EndEvents, Packet } from './connection.ts';
+import type { Network } from './network.ts';
+import type { TransportHabits } from './sim-transport.ts';
 
 /** The transport that an end belongs to. */
 export interface PeerEndOwner {

@@ -3,8 +3,8 @@
  * later additions to worlds do not change what was drawn before.
  */
 
-import { Rng } from '../../../src/base/rng.js';
-import type { SwarmDraws } from '../swarm.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { SwarmDraws } from '../swarm.ts';
 
 /** Number of streams per seed. */
 const purposesMax = 64;

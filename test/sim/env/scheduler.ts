@@ -8,8 +8,8 @@
  */
 
 import * as v8 from 'node:v8';
-import type { Timer } from '../../../src/base/clock.js';
-import { EventQueue } from './event-queue.js';
+import type { Timer } from '../../../src/base/clock.ts';
+import { EventQueue } from './event-queue.ts';
 
 /** Runs all pending micro-tasks. Works only within a macro-task (`inMacroTask`). */
 const drainMicroTasks = makeDrain();

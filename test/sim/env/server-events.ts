@@ -3,15 +3,15 @@
  * sent.
  */
 
-import type { PeerAddresses } from '../../../src/base/encoding/address-list.js';
-import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
-import type { Index, Membership } from '../../../src/raft/types.js';
-import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
-import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
-import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { StoreWatcher } from './sim-store.js';
+import type { PeerAddresses } from '../../../src/base/encoding/address-list.ts';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { Index, Membership } from '../../../src/raft/types.ts';
+import type { ScrubFinding } from '../../../src/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
+import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
+import type { ServerRun } from '../checkers/bootstrap-checker.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { StoreWatcher } from './sim-store.ts';
 
 /** Receives the events of a server. */
 export interface ServerEvents extends StoreWatcher {

@@ -9,11 +9,11 @@ import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
-import type { BootstrapMember, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
-import type { LogBase } from '../../../src/raft/types.js';
-import { sha256 } from '../checkers/bootstrap-checker.js';
-import { simSigner } from './sim-signer.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { BootstrapMember, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { LogBase } from '../../../src/raft/types.ts';
+import { sha256 } from '../checkers/bootstrap-checker.ts';
+import { simSigner } from './sim-signer.ts';
 
 /** The name of the cluster in every world. */
 export const clusterName = 'sim';

@@ -4,12 +4,12 @@
  * those in transit are lost when the connection breaks.
  */
 
-import type { ClientPath } from '../../../src/api/grpc/methods.js';
-import { Queue } from '../../../src/base/collections/queue.js';
-import type { ClientStream } from '../../../src/transport/transport.js';
-import { guest } from '../models/auth-model.js';
-import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
-import type { Network } from './network.js';
+import type { ClientPath } from '../../../src/api/grpc/methods.ts';
+import { Queue } from '../../../src/base/collections/queue.ts';
+import type { ClientStream } from '../../../src/transport/transport.ts';
+import { guest } from '../models/auth-model.ts';
+import type { ConnectionEnd, EndEvents, Packet } from './connection.ts';
+import type { Network } from './network.ts';
 
 type FramesPacket = Extract<Packet, { kind: 'frames' }>;
 

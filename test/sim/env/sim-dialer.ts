@@ -3,10 +3,10 @@
  * does not retry and has no list of servers. After a cancelled dial it closes the connection.
  */
 
-import type { ClientDialer, ClientStream } from '../../../src/transport/transport.js';
-import type { Party } from './connection.js';
-import type { Network } from './network.js';
-import { SimClientStream } from './sim-client-stream.js';
+import type { ClientDialer, ClientStream } from '../../../src/transport/transport.ts';
+import type { Party } from './connection.ts';
+import type { Network } from './network.ts';
+import { SimClientStream } from './sim-client-stream.ts';
 
 const dialMillisMax = 3000;
 

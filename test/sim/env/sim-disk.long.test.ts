@@ -6,13 +6,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.js';
-import { diskContract } from '../../support/storage/disk-contract.js';
-import { DiskContents, type NameModel } from './disk-contents.js';
-import { inMacroTask, Scheduler } from './scheduler.js';
-import { type DiskHabits, SimDisk } from './sim-disk.js';
-import { SimProcess } from './sim-process.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.ts';
+import { diskContract } from '../../support/storage/disk-contract.ts';
+import { DiskContents, type NameModel } from './disk-contents.ts';
+import { inMacroTask, Scheduler } from './scheduler.ts';
+import { type DiskHabits, SimDisk } from './sim-disk.ts';
+import { SimProcess } from './sim-process.ts';
 
 function habits(names: NameModel): DiskHabits {
   return {

@@ -3,16 +3,16 @@
  * fail on request. If the process ends during an operation, it is done, partly done or not done.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/base/rng.ts';
 import type {
   Disk,
   DiskError,
   DiskFile,
   Done,
   OpenOptions,
-} from '../../../src/storage/disk/disk.js';
-import { Content, type DiskContents, type NameModel } from './disk-contents.js';
-import type { SimProcess } from './sim-process.js';
+} from '../../../src/storage/disk/disk.ts';
+import { Content, type DiskContents, type NameModel } from './disk-contents.ts';
+import type { SimProcess } from './sim-process.ts';
 
 /** The current behaviour of a disk. The nemesis changes it. */
 export interface DiskHabits {

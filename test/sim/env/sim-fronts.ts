@@ -7,28 +7,28 @@
  */
 
 import { createHash } from 'node:crypto';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
-import type { Authorizer } from '../../../src/api/auth/authorizer.js';
-import type { Front } from '../../../src/api/common/front.js';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
-import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.js';
-import { GrpcFront } from '../../../src/api/http/grpc-front.js';
-import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.js';
-import type { Log } from '../../../src/base/log.js';
-import { Meters } from '../../../src/base/metrics/meters.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { nodeLogins } from '../../../src/server/auth/node-logins.js';
-import { testGate } from '../../support/api/test-gate.js';
-import { checkUnused } from '../checkers/memory-checker.js';
-import { demand } from '../checkers/violation.js';
-import { guest } from '../models/auth-model.js';
-import { type FaultClass, usersClass } from '../swarm.js';
-import type { ConnectionEnd } from './connection.js';
-import type { Network, Protocol } from './network.js';
-import { SimHttp2 } from './sim-http2.js';
-import type { SimProcess } from './sim-process.js';
-import { SimSocket } from './sim-socket.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import type { Authorizer } from '../../../src/api/auth/authorizer.ts';
+import type { Front } from '../../../src/api/common/front.ts';
+import { etcdApi } from '../../../src/api/etcd/etcd-api.ts';
+import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.ts';
+import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
+import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.ts';
+import type { Log } from '../../../src/base/log.ts';
+import { Meters } from '../../../src/base/metrics/meters.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
+import { testGate } from '../../support/api/test-gate.ts';
+import { checkUnused } from '../checkers/memory-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import { guest } from '../models/auth-model.ts';
+import { type FaultClass, usersClass } from '../swarm.ts';
+import type { ConnectionEnd } from './connection.ts';
+import type { Network, Protocol } from './network.ts';
+import { SimHttp2 } from './sim-http2.ts';
+import type { SimProcess } from './sim-process.ts';
+import { SimSocket } from './sim-socket.ts';
 
 /** What a front end gets from its server. */
 export interface FrontDeps {

@@ -4,25 +4,25 @@
  * explain. Any other end is a violation.
  */
 
-import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
-import type { Membership } from '../../../src/raft/types.js';
-import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
-import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import { demand, Violation } from '../checkers/violation.js';
-import { allowsSecondCluster, witnessOf } from '../faults/lost-disks.js';
-import { newerVersion, olderVersion } from '../faults/upgrades.js';
-import type { Mark } from '../marks.js';
-import { upgradesClass } from '../swarm.js';
-import type { World } from '../world.js';
-import type { Place } from '../zones.js';
-import { DiskContents } from './disk-contents.js';
-import type { ServerEvents } from './server-events.js';
-import { type DiskHabits, SimDisk } from './sim-disk.js';
-import type { SimProcess } from './sim-process.js';
-import { SimServer } from './sim-server.js';
-import { StoreFile, type StoreWatcher } from './sim-store.js';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { Membership } from '../../../src/raft/types.ts';
+import type { ScrubFinding } from '../../../src/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
+import type { ServerRun } from '../checkers/bootstrap-checker.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import { demand, Violation } from '../checkers/violation.ts';
+import { allowsSecondCluster, witnessOf } from '../faults/lost-disks.ts';
+import { newerVersion, olderVersion } from '../faults/upgrades.ts';
+import type { Mark } from '../marks.ts';
+import { upgradesClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import type { Place } from '../zones.ts';
+import { DiskContents } from './disk-contents.ts';
+import type { ServerEvents } from './server-events.ts';
+import { type DiskHabits, SimDisk } from './sim-disk.ts';
+import type { SimProcess } from './sim-process.ts';
+import { SimServer } from './sim-server.ts';
+import { StoreFile, type StoreWatcher } from './sim-store.ts';
 
 /** The longest time until the operator notices a second cluster, milliseconds. */
 const apartMillisMax = 2000;

@@ -3,12 +3,12 @@
  * on: streams, a window for each response, resets and GOAWAY. Its frames are lines of JSON.
  */
 
-import type { ClientPath } from '../../../src/api/grpc/methods.js';
-import type { CallServer, GrpcFront, Http2Connection } from '../../../src/api/http/grpc-front.js';
-import type { Headers, Http2Stream, StreamListener } from '../../../src/proto/grpc/http2-stream.js';
-import { checkIdle } from '../checkers/memory-checker.js';
-import type { SimProcess } from './sim-process.js';
-import type { SimSocket } from './sim-socket.js';
+import type { ClientPath } from '../../../src/api/grpc/methods.ts';
+import type { CallServer, GrpcFront, Http2Connection } from '../../../src/api/http/grpc-front.ts';
+import type { Headers, Http2Stream, StreamListener } from '../../../src/proto/grpc/http2-stream.ts';
+import { checkIdle } from '../checkers/memory-checker.ts';
+import type { SimProcess } from './sim-process.ts';
+import type { SimSocket } from './sim-socket.ts';
 
 /** A frame. `id` is its stream, and in `goAway` the last stream that the server has begun. */
 export type Frame = { readonly id: number } & (

@@ -4,9 +4,9 @@
  * its end nothing of it runs again.
  */
 
-import type { Clock, Timer } from '../../../src/base/clock.js';
-import { StoreClosedError, StoreDamageError } from '../../../src/base/store.js';
-import type { EventOwner, Scheduler } from './scheduler.js';
+import type { Clock, Timer } from '../../../src/base/clock.ts';
+import { StoreClosedError, StoreDamageError } from '../../../src/base/store.ts';
+import type { EventOwner, Scheduler } from './scheduler.ts';
 
 /** The wall clock at the start of every world, milliseconds since 1970. */
 const epochMillis = 1_700_000_000_000;

@@ -6,23 +6,23 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Front } from '../../../src/api/common/front.js';
-import type { PeerAddresses } from '../../../src/base/encoding/address-list.js';
-import type { Log } from '../../../src/base/log.js';
-import { Rng } from '../../../src/base/rng.js';
+import type { Front } from '../../../src/api/common/front.ts';
+import type { PeerAddresses } from '../../../src/base/encoding/address-list.ts';
+import type { Log } from '../../../src/base/log.ts';
+import { Rng } from '../../../src/base/rng.ts';
 import type {
   BootstrapPlan,
   BootstrapStore,
-} from '../../../src/cluster/bootstrap/bootstrap-runner.js';
-import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.js';
-import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.js';
-import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.js';
-import { ClusterNode } from '../../../src/cluster/wiring/cluster-node.js';
-import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
-import type { LogBase, Membership } from '../../../src/raft/types.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.js';
-import type { MachineVersions } from '../../../src/state/versions.js';
+} from '../../../src/cluster/bootstrap/bootstrap-runner.ts';
+import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.ts';
+import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.ts';
+import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.ts';
+import { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { LogBase, Membership } from '../../../src/raft/types.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.ts';
+import type { MachineVersions } from '../../../src/state/versions.ts';
 import {
   type Identity,
   loadAddressBook,
@@ -31,35 +31,35 @@ import {
   saveAddressBook,
   saveBootstrap,
   saveIdentity,
-} from '../../../src/storage/directory/directory-files.js';
-import { type NotesFile, openNotes } from '../../../src/storage/directory/member-notes.js';
-import type { Checksum, DiskError, Done } from '../../../src/storage/disk/disk.js';
-import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
-import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
-import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
-import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
-import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
-import { decodeControl } from '../../../src/transport/messages/control-codec.js';
-import type { Channel } from '../../../src/transport/transport.js';
-import { ApiFront } from '../../support/api/api-front.js';
-import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
-import { MemberEventsChecker } from '../checkers/member-events-checker.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import { demand } from '../checkers/violation.js';
-import { rejectNewerCommands } from '../faults/upgrades.js';
-import { livesClass, type Swarm } from '../swarm.js';
-import type { Place } from '../zones.js';
-import type { Network } from './network.js';
-import type { ServerEvents } from './server-events.js';
-import { type BootstrapHabits, bootstrappedAlone, clusterName } from './sim-bootstrap.js';
-import type { SimDisk } from './sim-disk.js';
-import { SimFronts } from './sim-fronts.js';
-import type { SimProcess } from './sim-process.js';
-import { simSigner } from './sim-signer.js';
-import { incomingPath, scrubOf, snapshotDirectory, withState } from './sim-snapshots.js';
-import { storePath } from './sim-store.js';
-import { SimTransport } from './sim-transport.js';
-import { watchedLog } from './watched-log.js';
+} from '../../../src/storage/directory/directory-files.ts';
+import { type NotesFile, openNotes } from '../../../src/storage/directory/member-notes.ts';
+import type { Checksum, DiskError, Done } from '../../../src/storage/disk/disk.ts';
+import type { ScrubFinding } from '../../../src/storage/log/log-store.ts';
+import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
+import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.ts';
+import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
+import { installSnapshot } from '../../../src/storage/snapshots/installing.ts';
+import { decodeControl } from '../../../src/transport/messages/control-codec.ts';
+import type { Channel } from '../../../src/transport/transport.ts';
+import { ApiFront } from '../../support/api/api-front.ts';
+import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.ts';
+import { MemberEventsChecker } from '../checkers/member-events-checker.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import { demand } from '../checkers/violation.ts';
+import { rejectNewerCommands } from '../faults/upgrades.ts';
+import { livesClass, type Swarm } from '../swarm.ts';
+import type { Place } from '../zones.ts';
+import type { Network } from './network.ts';
+import type { ServerEvents } from './server-events.ts';
+import { type BootstrapHabits, bootstrappedAlone, clusterName } from './sim-bootstrap.ts';
+import type { SimDisk } from './sim-disk.ts';
+import { SimFronts } from './sim-fronts.ts';
+import type { SimProcess } from './sim-process.ts';
+import { simSigner } from './sim-signer.ts';
+import { incomingPath, scrubOf, snapshotDirectory, withState } from './sim-snapshots.ts';
+import { storePath } from './sim-store.ts';
+import { SimTransport } from './sim-transport.ts';
+import { watchedLog } from './watched-log.ts';
 
 const directory = '/data';
 const logDirectory = '/data/log';

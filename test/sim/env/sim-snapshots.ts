@@ -4,17 +4,17 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Clock } from '../../../src/base/clock.js';
-import type { Log } from '../../../src/base/log.js';
-import { addState, type OpenedLog } from '../../../src/replica/data-directory.js';
-import { storeScrub } from '../../../src/server/data-directory/store-scrub.js';
-import type { DiskError } from '../../../src/storage/disk/disk.js';
-import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
-import { Scrubber } from '../../../src/storage/log/scrubber.js';
-import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
-import type { SimDisk } from './sim-disk.js';
-import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import type { Log } from '../../../src/base/log.ts';
+import { addState, type OpenedLog } from '../../../src/replica/data-directory.ts';
+import { storeScrub } from '../../../src/server/data-directory/store-scrub.ts';
+import type { DiskError } from '../../../src/storage/disk/disk.ts';
+import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
+import { Scrubber } from '../../../src/storage/log/scrubber.ts';
+import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.ts';
+import type { SimDisk } from './sim-disk.ts';
+import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.ts';
 
 /** The directory of the snapshots. */
 export const snapshotDirectory = '/data/snapshots';

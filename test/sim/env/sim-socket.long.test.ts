@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { Trace } from '../trace.js';
-import { Network } from './network.js';
-import { Scheduler } from './scheduler.js';
-import { SimProcess } from './sim-process.js';
-import { SimSocket } from './sim-socket.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { Trace } from '../trace.ts';
+import { Network } from './network.ts';
+import { Scheduler } from './scheduler.ts';
+import { SimProcess } from './sim-process.ts';
+import { SimSocket } from './sim-socket.ts';
 
 test('a reader that pauses holds up the writer, and then gets all bytes before the end', () => {
   const scheduler = new Scheduler();

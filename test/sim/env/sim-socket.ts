@@ -8,8 +8,8 @@
  */
 
 import { EventEmitter } from 'node:events';
-import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
-import type { Network } from './network.js';
+import type { ConnectionEnd, EndEvents, Packet } from './connection.ts';
+import type { Network } from './network.ts';
 
 /** Most bytes in one `data` event. It is small, so that many messages arrive in parts. */
 const chunkBytesMax = 499;

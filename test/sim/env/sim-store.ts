@@ -7,8 +7,8 @@
  * or skipped. Whoever meets it gets an error: a read, a batch, or the scrub.
  */
 
-import { assert } from '../../../src/base/assert.js';
-import type { Rng } from '../../../src/base/rng.js';
+import { assert } from '../../../src/base/assert.ts';
+import type { Rng } from '../../../src/base/rng.ts';
 import {
   type RowChanges,
   type RowReader,
@@ -19,15 +19,15 @@ import {
   type StoreRoom,
   type StoreView,
   type TakeRow,
-} from '../../../src/base/store.js';
-import type { Index } from '../../../src/raft/types.js';
-import { checkpointHeader } from '../../../src/replica/checkpoints/checkpoint.js';
-import type { StoreDirectory } from '../../../src/replica/checkpoints/open-state.js';
-import type { VerifyOptions } from '../../../src/storage/store/verifier.js';
-import type { Mark } from '../marks.js';
-import { Content, type DiskContents } from './disk-contents.js';
-import { MemoryStore } from './memory-store.js';
-import type { SimDisk } from './sim-disk.js';
+} from '../../../src/base/store.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import { checkpointHeader } from '../../../src/replica/checkpoints/checkpoint.ts';
+import type { StoreDirectory } from '../../../src/replica/checkpoints/open-state.ts';
+import type { VerifyOptions } from '../../../src/storage/store/verifier.ts';
+import type { Mark } from '../marks.ts';
+import { Content, type DiskContents } from './disk-contents.ts';
+import { MemoryStore } from './memory-store.ts';
+import type { SimDisk } from './sim-disk.ts';
 
 /** The name of the store on the simulated disk. */
 export const storePath = '/data/store';

@@ -4,10 +4,10 @@
  */
 
 import { suite } from 'uvu';
-import type { Transport } from '../../../src/transport/transport.js';
-import type { ContractWorld } from '../../support/transport/contract-world.js';
-import { transportContract } from '../../support/transport/transport-contract.js';
-import { FaultlessNetwork } from './faultless-network.js';
+import type { Transport } from '../../../src/transport/transport.ts';
+import type { ContractWorld } from '../../support/transport/contract-world.ts';
+import { transportContract } from '../../support/transport/transport-contract.ts';
+import { FaultlessNetwork } from './faultless-network.ts';
 
 const test = suite('the false network');
 

@@ -4,9 +4,9 @@
  * does: frames are lost when a connection breaks, and two connections of a pair can overlap.
  */
 
-import type { Timer } from '../../../src/base/clock.js';
-import { QuorateError } from '../../../src/base/errors.js';
-import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.js';
+import type { Timer } from '../../../src/base/clock.ts';
+import { QuorateError } from '../../../src/base/errors.ts';
+import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.ts';
 import {
   type Channel,
   type GossipSent,
@@ -16,12 +16,12 @@ import {
   type PeerId,
   type Transport,
   type TransportHandlers,
-} from '../../../src/transport/transport.js';
-import { GossipCount } from '../../support/transport/gossip-count.js';
-import type { ConnectionEnd, Party } from './connection.js';
-import type { Announcer, Listener, Network, Protocol, Purpose } from './network.js';
-import { PeerEnd, type PeerEndOwner } from './peer-end.js';
-import { SimClientStream } from './sim-client-stream.js';
+} from '../../../src/transport/transport.ts';
+import { GossipCount } from '../../support/transport/gossip-count.ts';
+import type { ConnectionEnd, Party } from './connection.ts';
+import type { Announcer, Listener, Network, Protocol, Purpose } from './network.ts';
+import { PeerEnd, type PeerEndOwner } from './peer-end.ts';
+import { SimClientStream } from './sim-client-stream.ts';
 
 const dialMillisMax = 3000;
 const redialMillisMin = 100;

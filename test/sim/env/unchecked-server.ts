@@ -3,23 +3,23 @@
  * form. Each has a machine of its own with one disk.
  */
 
-import { silentLog } from '../../../src/base/log.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { machineVersions } from '../../../src/state/versions.js';
-import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import { demand } from '../checkers/violation.js';
-import { calmSwarm } from '../scenarios/many-servers.js';
-import { Trace } from '../trace.js';
-import { DiskContents } from './disk-contents.js';
-import { Network } from './network.js';
-import { Scheduler } from './scheduler.js';
-import type { ServerEvents } from './server-events.js';
-import { SimDisk } from './sim-disk.js';
-import { SimProcess } from './sim-process.js';
-import { SimServer } from './sim-server.js';
+import { silentLog } from '../../../src/base/log.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { machineVersions } from '../../../src/state/versions.ts';
+import type { ServerRun } from '../checkers/bootstrap-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import { calmSwarm } from '../scenarios/many-servers.ts';
+import { Trace } from '../trace.ts';
+import { DiskContents } from './disk-contents.ts';
+import { Network } from './network.ts';
+import { Scheduler } from './scheduler.ts';
+import type { ServerEvents } from './server-events.ts';
+import { SimDisk } from './sim-disk.ts';
+import { SimProcess } from './sim-process.ts';
+import { SimServer } from './sim-server.ts';
 
 const swarm = calmSwarm(3);
 

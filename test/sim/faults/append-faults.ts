@@ -4,8 +4,8 @@
  * are on disk but not acknowledged, or right after the acknowledgement was sent.
  */
 
-import type { SimHost } from '../env/sim-host.js';
-import type { FaultControls, Part } from './fault-controls.js';
+import type { SimHost } from '../env/sim-host.ts';
+import type { FaultControls, Part } from './fault-controls.ts';
 
 const appendMillisMax = 4000;
 

@@ -7,18 +7,18 @@
  * It has its own random stream. A world that one server creates is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/base/rng.ts';
 import {
   bootstrapBase,
   bootstrapMemberId,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
-import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.js';
-import type { ServerRun } from '../checkers/bootstrap-checker.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { BlindClass } from '../swarm.js';
-import type { World } from '../world.js';
-import type { Nemesis } from './nemesis.js';
-import { blockWays, breakNetwork, type NetworkFault } from './network-faults.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { ServerRun } from '../checkers/bootstrap-checker.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { BlindClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import type { Nemesis } from './nemesis.ts';
+import { blockWays, breakNetwork, type NetworkFault } from './network-faults.ts';
 
 /** Kinds of faults that strike during a bootstrap. */
 const kindsOfStrikes = [

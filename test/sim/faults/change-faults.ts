@@ -6,11 +6,11 @@
  * Source: Raft thesis 4.1, 4.3; the bug of 2015.
  */
 
-import type { Configuration } from '../../../src/raft/types.js';
-import { moreThanHalf } from '../checkers/majorities.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { FaultControls, Part } from './fault-controls.js';
+import type { Configuration } from '../../../src/raft/types.ts';
+import { moreThanHalf } from '../checkers/majorities.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { FaultControls, Part } from './fault-controls.ts';
 
 const changeMillisMax = 5000;
 

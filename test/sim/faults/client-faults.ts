@@ -4,8 +4,8 @@
  * forwards them to the leader.
  */
 
-import type { SimClient } from '../workloads/workload.js';
-import type { FaultControls, Part } from './fault-controls.js';
+import type { SimClient } from '../workloads/workload.ts';
+import type { FaultControls, Part } from './fault-controls.ts';
 
 const askMillisMax = 3000;
 

@@ -3,11 +3,11 @@
  * these are connected, the cluster must continue.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Configuration, MemberId } from '../../../src/raft/types.js';
-import { moreThanHalf } from '../checkers/majorities.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimHost } from '../env/sim-host.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Configuration, MemberId } from '../../../src/raft/types.ts';
+import { moreThanHalf } from '../checkers/majorities.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimHost } from '../env/sim-host.ts';
 
 /** Chooses such a set at random; null: there is none. */
 export function coreHosts(

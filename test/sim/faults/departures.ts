@@ -7,12 +7,12 @@
  * It has its own random stream. A world without these kinds is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { World } from '../world.js';
-import type { Nemesis } from './nemesis.js';
-import { changePastPlanner } from './unplanned-changes.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { World } from '../world.ts';
+import type { Nemesis } from './nemesis.ts';
+import { changePastPlanner } from './unplanned-changes.ts';
 
 /** Longest pauses between two leaves, and between two deaths, milliseconds. */
 const leaveMillisMax = 20_000;

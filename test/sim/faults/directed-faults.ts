@@ -5,16 +5,16 @@
  * Invariant: a world without directed kinds is unaffected: no event, no random number drawn.
  */
 
-import { type DirectedClass, isDirected } from '../swarm.js';
-import type { World } from '../world.js';
-import { crashAtAppend } from './append-faults.js';
-import { changeCut, rashPlan } from './change-faults.js';
-import { breakWindow, killClient } from './client-faults.js';
-import { FaultControls, type Part, type Wait } from './fault-controls.js';
-import { figureEight } from './figure-eight.js';
-import { rotAndCrash } from './log-damage.js';
-import type { Nemesis } from './nemesis.js';
-import type { Observation } from './observation.js';
+import { type DirectedClass, isDirected } from '../swarm.ts';
+import type { World } from '../world.ts';
+import { crashAtAppend } from './append-faults.ts';
+import { changeCut, rashPlan } from './change-faults.ts';
+import { breakWindow, killClient } from './client-faults.ts';
+import { FaultControls, type Part, type Wait } from './fault-controls.ts';
+import { figureEight } from './figure-eight.ts';
+import { rotAndCrash } from './log-damage.ts';
+import type { Nemesis } from './nemesis.ts';
+import type { Observation } from './observation.ts';
 
 /** Start of the first script, milliseconds. Earlier there is no cluster to disturb. */
 const beginsAtMillis = 1500;

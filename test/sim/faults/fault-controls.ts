@@ -4,15 +4,15 @@
  * except for what a crash lost.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Configuration, Entry } from '../../../src/raft/types.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { Mark } from '../marks.js';
-import type { World } from '../world.js';
-import type { Nemesis } from './nemesis.js';
-import type { Observation } from './observation.js';
-import { changePastPlanner } from './unplanned-changes.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Configuration, Entry } from '../../../src/raft/types.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { Mark } from '../marks.ts';
+import type { World } from '../world.ts';
+import type { Nemesis } from './nemesis.ts';
+import type { Observation } from './observation.ts';
+import { changePastPlanner } from './unplanned-changes.ts';
 
 /** What a script waits for: an observation (null: only time), or a timeout. */
 export interface Wait {

@@ -7,10 +7,10 @@
  * conflicting entries where others are committed. Source: Raft thesis 3.6.2.
  */
 
-import { moreThanHalf } from '../checkers/majorities.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { FaultControls, Part } from './fault-controls.js';
+import { moreThanHalf } from '../checkers/majorities.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { FaultControls, Part } from './fault-controls.ts';
 
 /** Maximum duration of an election in this script, in longest election timeouts. */
 const electionsMax = 4;

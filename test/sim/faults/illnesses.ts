@@ -3,10 +3,10 @@
  * the server running, so only its progress or its own report shows them.
  */
 
-import type { SimHost } from '../env/sim-host.js';
-import type { World } from '../world.js';
-import type { Illness } from '../zones.js';
-import { blockWays } from './network-faults.js';
+import type { SimHost } from '../env/sim-host.ts';
+import type { World } from '../world.ts';
+import type { Illness } from '../zones.ts';
+import { blockWays } from './network-faults.ts';
 
 /** A write of a slow disk, and the delay of a starved event loop, milliseconds. Both are well above
  * what a server reports as healthy. */

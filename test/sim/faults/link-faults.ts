@@ -6,9 +6,9 @@
  * It has its own random stream. A world without these kinds is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { World } from '../world.js';
-import { blockWays } from './network-faults.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { World } from '../world.ts';
+import { blockWays } from './network-faults.ts';
 
 /** Longest pause between two blocks, and longest block, milliseconds. No connection survives
  * that. */

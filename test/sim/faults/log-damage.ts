@@ -3,11 +3,11 @@
  * and the server is killed and restarted at once. It must distinguish the damage from a torn tail.
  */
 
-import { manifestName } from '../../../src/storage/segments/manifest.js';
-import { temporarySuffix } from '../../../src/storage/segments/segment-files.js';
-import { segmentIdOf } from '../../../src/storage/segments/segment-header.js';
-import type { DiskContents } from '../env/disk-contents.js';
-import type { FaultControls, Part } from './fault-controls.js';
+import { manifestName } from '../../../src/storage/segments/manifest.ts';
+import { temporarySuffix } from '../../../src/storage/segments/segment-files.ts';
+import { segmentIdOf } from '../../../src/storage/segments/segment-header.ts';
+import type { DiskContents } from '../env/disk-contents.ts';
+import type { FaultControls, Part } from './fault-controls.ts';
 
 /** Maximum distance of the flipped bit from the end of what is certainly on disk, bytes. */
 const reachBytes = 3000;

@@ -8,12 +8,12 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import { probeTopology } from '../../../src/replica/links/probe-topology.js';
-import type { SimHost } from '../env/sim-host.js';
-import { etcdClass, type FaultClass, fleetClass, jobsClass, zooKeeperClass } from '../swarm.js';
-import type { World } from '../world.js';
-import type { Nemesis } from './nemesis.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import { probeTopology } from '../../../src/replica/links/probe-topology.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { etcdClass, type FaultClass, fleetClass, jobsClass, zooKeeperClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import type { Nemesis } from './nemesis.ts';
 
 /** Longest pause between two lost disks, milliseconds. */
 const pauseMillisMax = 20_000;

@@ -4,16 +4,16 @@
  * configuration that is still in use, because beyond that nothing is guaranteed.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { MemberId } from '../../../src/raft/types.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimHost } from '../env/sim-host.js';
-import { dayMillis } from '../env/sim-process.js';
-import { type BlindClass, isBlind } from '../swarm.js';
-import type { World } from '../world.js';
-import { serversMax } from '../zones.js';
-import { unplacedBootstrapMembers } from './bootstrap-faults.js';
-import { breakNetwork, type NetworkFault } from './network-faults.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { MemberId } from '../../../src/raft/types.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { dayMillis } from '../env/sim-process.ts';
+import { type BlindClass, isBlind } from '../swarm.ts';
+import type { World } from '../world.ts';
+import { serversMax } from '../zones.ts';
+import { unplacedBootstrapMembers } from './bootstrap-faults.ts';
+import { breakNetwork, type NetworkFault } from './network-faults.ts';
 
 /** A requested removal is done or rejected within this time, milliseconds. */
 const removalMillisMax = 30_000;

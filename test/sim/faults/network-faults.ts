@@ -4,9 +4,9 @@
  * all pairs of hosts.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Network } from '../env/network.js';
-import type { BlindClass } from '../swarm.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Network } from '../env/network.ts';
+import type { BlindClass } from '../swarm.ts';
 
 /** The fault kinds of the network. */
 export type NetworkFault = Extract<

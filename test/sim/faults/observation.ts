@@ -3,9 +3,9 @@
  * executed, and before an answer is sent.
  */
 
-import type { Entry } from '../../../src/raft/types.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimClient } from '../workloads/workload.js';
+import type { Entry } from '../../../src/raft/types.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimClient } from '../workloads/workload.ts';
 
 /** An event. */
 export type Observation =

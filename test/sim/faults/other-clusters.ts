@@ -6,11 +6,11 @@
  * They start when every client has a cluster, because a client joins the first one that it reaches.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import { ForeignCluster } from '../env/foreign-cluster.js';
-import { addressOf } from '../env/sim-host.js';
-import { unknownPeersClass } from '../swarm.js';
-import type { World } from '../world.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import { ForeignCluster } from '../env/foreign-cluster.ts';
+import { addressOf } from '../env/sim-host.ts';
+import { unknownPeersClass } from '../swarm.ts';
+import type { World } from '../world.ts';
 
 /** Their host: after those of the largest cluster, before those of clients. */
 const ownHost = 57;

@@ -6,10 +6,10 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import { overloadClass } from '../swarm.js';
-import type { World } from '../world.js';
-import { pick } from '../zones.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import { overloadClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import { pick } from '../zones.ts';
 
 /** Longest time between two changes, milliseconds. */
 const pauseMillisMax = 8000;

@@ -9,23 +9,23 @@
  * Revisions, log indexes and lease ids rise over any sequence of further restores.
  */
 
-import type { QuorateError } from '../../../src/base/errors.js';
-import { type Client, createClient } from '../../../src/client/client.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { resolveOptions } from '../../../src/client/options.js';
-import type { Entry } from '../../../src/raft/types.js';
-import { named, toRead } from '../../../src/state/commands/auth-commands.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { MemoryBackup } from '../../support/client/memory-backup.js';
-import { demand } from '../checkers/violation.js';
-import { ForeignCluster } from '../env/foreign-cluster.js';
-import { simDialer } from '../env/sim-dialer.js';
-import type { SimHost } from '../env/sim-host.js';
-import { guarded, guest } from '../models/auth-model.js';
-import { textOf } from '../models/machine-model.js';
-import { restoreClass } from '../swarm.js';
-import type { World } from '../world.js';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
+import type { Entry } from '../../../src/raft/types.ts';
+import { named, toRead } from '../../../src/state/commands/auth-commands.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { MemoryBackup } from '../../support/client/memory-backup.ts';
+import { demand } from '../checkers/violation.ts';
+import { ForeignCluster } from '../env/foreign-cluster.ts';
+import { simDialer } from '../env/sim-dialer.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { guarded, guest } from '../models/auth-model.ts';
+import { textOf } from '../models/machine-model.ts';
+import { restoreClass } from '../swarm.ts';
+import type { World } from '../world.ts';
 
 /** The stream that is followed. No other client uses it. */
 const stream = 'restored';

@@ -4,10 +4,10 @@
  * It has its own random stream. A world without these kinds is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { World } from '../world.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { World } from '../world.ts';
 
 /** Longest time from the freezing of a state to the end of its server, milliseconds. */
 const crashMillisMax = 20;

@@ -6,14 +6,14 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { temporarySuffix } from '../../../src/storage/segments/segment-files.js';
-import { snapshotName } from '../../../src/storage/snapshots/snapshot-files.js';
-import { snapshotDirectory } from '../env/sim-snapshots.js';
-import { statesClass } from '../swarm.js';
-import type { World } from '../world.js';
-import type { Nemesis } from './nemesis.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { temporarySuffix } from '../../../src/storage/segments/segment-files.ts';
+import { snapshotName } from '../../../src/storage/snapshots/snapshot-files.ts';
+import { snapshotDirectory } from '../env/sim-snapshots.ts';
+import { statesClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import type { Nemesis } from './nemesis.ts';
 
 /** Longest pause between two flips, milliseconds. */
 const pauseMillisMax = 20_000;

@@ -7,12 +7,12 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { SimHost } from '../env/sim-host.js';
-import { StoreFile, storePath } from '../env/sim-store.js';
-import { storeRotClass } from '../swarm.js';
-import type { World } from '../world.js';
-import type { Nemesis } from './nemesis.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { StoreFile, storePath } from '../env/sim-store.ts';
+import { storeRotClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import type { Nemesis } from './nemesis.ts';
 
 /** Longest pause between two faults, milliseconds. */
 const pauseMillisMax = 8000;

@@ -3,11 +3,11 @@
  * that the planner would never request, or not in this way.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { MemberChange } from '../../../src/raft/types.js';
-import { unplannedReason } from '../checkers/maintenance-checker.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import type { World } from '../world.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { MemberChange } from '../../../src/raft/types.ts';
+import { unplannedReason } from '../checkers/maintenance-checker.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import type { World } from '../world.ts';
 
 /** Higher than any reference that a member uses itself. */
 const refsFrom = 2 ** 52;

@@ -7,13 +7,13 @@
  * It has its own random stream. A world without upgrades is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { decodeCommand } from '../../../src/state/commands/command-codec.js';
-import { type MachineVersions, machineVersions } from '../../../src/state/versions.js';
-import type { SimHost } from '../env/sim-host.js';
-import { upgradesClass } from '../swarm.js';
-import type { World } from '../world.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { type MachineVersions, machineVersions } from '../../../src/state/versions.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { upgradesClass } from '../swarm.ts';
+import type { World } from '../world.ts';
 
 /** The machine versions supported by the older and the newer program. */
 export const olderVersion = machineVersions.newest;

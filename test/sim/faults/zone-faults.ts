@@ -6,11 +6,11 @@
  * It has its own random stream. A world without zones is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { World } from '../world.js';
-import { type Illness, pick } from '../zones.js';
-import { type Cure, holdDown, infect, patientsOf } from './illnesses.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { World } from '../world.ts';
+import { type Illness, pick } from '../zones.ts';
+import { type Cure, holdDown, infect, patientsOf } from './illnesses.ts';
 
 /** Longest pauses between two illnesses, and between two tasks of an operator, milliseconds. */
 const illnessMillisMax = 16_000;

@@ -5,8 +5,8 @@
  * answer can be checked.
  */
 
-import type { Index } from '../../../src/raft/types.js';
-import type { AuthChange, AuthError } from '../../../src/state/commands/auth-commands.js';
+import type { Index } from '../../../src/raft/types.ts';
+import type { AuthChange, AuthError } from '../../../src/state/commands/auth-commands.ts';
 
 /** The name of the user whose access changes, and of its role. Its processes begin with it. */
 export const guest = 'guest';

@@ -4,12 +4,12 @@
  * last delivery exists, so the end of a lease needs no step of its own.
  */
 
-import type { GroupName } from '../../../src/base/data.js';
-import type { Index } from '../../../src/raft/types.js';
-import type { Consume } from '../../../src/state/commands/group-commands.js';
-import type { AcknowledgeOp } from '../../../src/state/commands/key-commands.js';
-import { DeadlineModel } from './deadline-model.js';
-import type { StreamModel } from './stream-model.js';
+import type { GroupName } from '../../../src/base/data.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import type { Consume } from '../../../src/state/commands/group-commands.ts';
+import type { AcknowledgeOp } from '../../../src/state/commands/key-commands.ts';
+import { DeadlineModel } from './deadline-model.ts';
+import type { StreamModel } from './stream-model.ts';
 
 /** A record as one group sees it. */
 export interface ModelJob {

@@ -3,11 +3,11 @@
  * committed commands, like the model of the machine that it belongs to.
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/base/limits.js';
-import type { Index, Term } from '../../../src/raft/types.js';
-import type { CommandOf } from '../../../src/state/commands/commands.js';
-import type { LeaseCommand } from '../../../src/state/commands/lease-commands.js';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/base/limits.ts';
+import type { Index, Term } from '../../../src/raft/types.ts';
+import type { CommandOf } from '../../../src/state/commands/commands.ts';
+import type { LeaseCommand } from '../../../src/state/commands/lease-commands.ts';
 
 /** Maximum number of leases that one entry ends, and of deleted keys after which it ends no more
  * (state/leases/leases). */

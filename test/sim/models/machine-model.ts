@@ -4,10 +4,10 @@
  * revision. So any read can be checked by the times of its request and answer.
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { Index } from '../../../src/raft/types.js';
-import type { ChangeAuth } from '../../../src/state/commands/auth-commands.js';
-import type { SetPolicy } from '../../../src/state/commands/cluster-commands.js';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import type { ChangeAuth } from '../../../src/state/commands/auth-commands.ts';
+import type { SetPolicy } from '../../../src/state/commands/cluster-commands.ts';
 import type {
   Append,
   ApplyMeta,
@@ -17,30 +17,30 @@ import type {
   DeleteStream,
   Reply,
   WriteOnce,
-} from '../../../src/state/commands/commands.js';
-import type { GroupCommand } from '../../../src/state/commands/group-commands.js';
+} from '../../../src/state/commands/commands.ts';
+import type { GroupCommand } from '../../../src/state/commands/group-commands.ts';
 import type {
   AppendConditions,
   AppendOp,
   Claim,
   KeyCommand,
   WriteOp,
-} from '../../../src/state/commands/key-commands.js';
-import type { LeaseCommand } from '../../../src/state/commands/lease-commands.js';
-import { firstVersion } from '../../../src/state/versions.js';
-import { KeyModel, type ModelChange } from '../../support/state/key-model.js';
-import { AuthModel, guest } from './auth-model.js';
-import { DeadlineModel } from './deadline-model.js';
-import { GroupModel } from './group-model.js';
-import { LeaseModel } from './lease-model.js';
+} from '../../../src/state/commands/key-commands.ts';
+import type { LeaseCommand } from '../../../src/state/commands/lease-commands.ts';
+import { firstVersion } from '../../../src/state/versions.ts';
+import { KeyModel, type ModelChange } from '../../support/state/key-model.ts';
+import { AuthModel, guest } from './auth-model.ts';
+import { DeadlineModel } from './deadline-model.ts';
+import { GroupModel } from './group-model.ts';
+import { LeaseModel } from './lease-model.ts';
 import {
   type ModelCheckpoint,
   type ModelError,
   type ModelRecord,
   StreamModel,
-} from './stream-model.js';
-import { WriteModel, type WriteResult, writeResult } from './write-model.js';
-import { ZnodeModel } from './znode-model.js';
+} from './stream-model.ts';
+import { WriteModel, type WriteResult, writeResult } from './write-model.ts';
+import { ZnodeModel } from './znode-model.ts';
 
 /** One state of a key. It lasts from `from` until the next state. */
 export interface KeyState {

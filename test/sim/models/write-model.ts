@@ -5,18 +5,18 @@
  * is not nested: the worlds contain no others.
  */
 
-import type { KeyResult } from '../../../src/base/data.js';
-import type { Index } from '../../../src/raft/types.js';
-import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/state/commands/key-commands.js';
+import type { KeyResult } from '../../../src/base/data.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/state/commands/key-commands.ts';
 import {
   type KeyModel,
   type ModelPair,
   type ModelResult,
   modelResult,
-} from '../../support/state/key-model.js';
-import type { GroupModel } from './group-model.js';
-import type { LeaseModel } from './lease-model.js';
-import type { ModelError } from './stream-model.js';
+} from '../../support/state/key-model.ts';
+import type { GroupModel } from './group-model.ts';
+import type { LeaseModel } from './lease-model.ts';
+import type { ModelError } from './stream-model.ts';
 
 /** What a write gives, or the code of its error. */
 export type WriteResult =

@@ -4,16 +4,16 @@
  * checked by its zxid.
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { Index } from '../../../src/raft/types.js';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { Index } from '../../../src/raft/types.ts';
 import type {
   ConnectSession,
   ZnodeOp,
   ZnodeWrite,
-} from '../../../src/state/zookeeper/znode-commands.js';
-import { demand } from '../checkers/violation.js';
-import { type AuthModel, guest } from './auth-model.js';
-import type { LeaseModel } from './lease-model.js';
+} from '../../../src/state/zookeeper/znode-commands.ts';
+import { demand } from '../checkers/violation.ts';
+import { type AuthModel, guest } from './auth-model.ts';
+import type { LeaseModel } from './lease-model.ts';
 
 /** One state of a node. */
 export interface ModelNode {

@@ -5,13 +5,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const calm = calmSwarm(3);
 const swarm = { ...calm, policy: { ...calm.policy, votersWanted: 3, deadAfterMillis: 2000 } };

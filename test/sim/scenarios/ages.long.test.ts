@@ -7,13 +7,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { watch } from '../checkers/hooks.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { dayMillis } from '../env/sim-process.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
+import { sample } from '../../soak.ts';
+import { watch } from '../checkers/hooks.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { dayMillis } from '../env/sim-process.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const leaderMillis = 1500;
 const settledMillis = 8000;

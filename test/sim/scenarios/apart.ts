@@ -3,8 +3,8 @@
  */
 
 import * as assert from 'uvu/assert';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.ts';
 
 /** Starts servers without PEERS that cannot reach one another, so each creates a cluster. */
 export function apart(

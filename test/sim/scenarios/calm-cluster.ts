@@ -3,17 +3,17 @@
  * waits for conditions. It has no clients and no random faults. The checkers run as in any world.
  */
 
-import type { MemberStatus } from '../../../src/proto/client/client-messages.js';
-import type { OperatorRequest } from '../../../src/proto/client/operator-methods.js';
-import type { Outcome, ReplicaApi } from '../../../src/replica/api.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { ServerRole } from '../../../src/transport/messages/member-record.js';
-import { range } from '../../support/state/key-ops.js';
-import { watch } from '../checkers/hooks.js';
-import { demand } from '../checkers/violation.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { Swarm } from '../swarm.js';
-import { World } from '../world.js';
+import type { MemberStatus } from '../../../src/proto/client/client-messages.ts';
+import type { OperatorRequest } from '../../../src/proto/client/operator-methods.ts';
+import type { Outcome, ReplicaApi } from '../../../src/replica/api.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import { range } from '../../support/state/key-ops.ts';
+import { watch } from '../checkers/hooks.ts';
+import { demand } from '../checkers/violation.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { Swarm } from '../swarm.ts';
+import { World } from '../world.ts';
 
 /** Maximum duration of every wait, milliseconds. */
 const waitLimitMillis = 240_000;

@@ -6,16 +6,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { sample } from '../../soak.js';
-import { text } from '../../support/state/fixtures.js';
-import { watch } from '../checkers/hooks.js';
-import { checkRecords } from '../checkers/record-checker.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { Writer } from '../workloads/writer.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { sample } from '../../soak.ts';
+import { text } from '../../support/state/fixtures.ts';
+import { watch } from '../checkers/hooks.ts';
+import { checkRecords } from '../checkers/record-checker.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { Writer } from '../workloads/writer.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const segmentBytesMax = 16_384;
 const value = new Uint8Array(2000);

@@ -6,14 +6,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { type Client, createClient } from '../../../src/client/client.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { resolveOptions } from '../../../src/client/options.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { simDialer } from '../env/sim-dialer.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { dataCentreSwarm } from './many-servers.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { simDialer } from '../env/sim-dialer.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { dataCentreSwarm } from './many-servers.ts';
 
 /** For each write, of all servers and clients together. A message is one send on a connection. */
 type Cost = Record<'serverMessages' | 'clientMessages' | 'entries' | 'diskWrites', number>;

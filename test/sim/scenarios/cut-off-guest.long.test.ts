@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inMacroTask } from '../env/scheduler.js';
-import { etcdClass, type FaultClass, usersClass } from '../swarm.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
+import { inMacroTask } from '../env/scheduler.ts';
+import { etcdClass, type FaultClass, usersClass } from '../swarm.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const servers = 3;
 const seconds = 30;

@@ -6,13 +6,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import type { TrackedMember } from '../checkers/tracked-member.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { Swarm } from '../swarm.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { sample } from '../../soak.ts';
+import type { TrackedMember } from '../checkers/tracked-member.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { Swarm } from '../swarm.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const calm = calmSwarm(3);
 const roles = ['any', 'follower', 'follower'] as const;

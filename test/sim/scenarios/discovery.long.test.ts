@@ -8,10 +8,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import { sample } from '../../soak.js';
-import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
-import { simulate } from './simulate.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { sample } from '../../soak.ts';
+import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.ts';
+import { simulate } from './simulate.ts';
 
 const seeds = Number(process.env['SEEDS'] ?? sample(20, 200));
 

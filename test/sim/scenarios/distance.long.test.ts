@@ -7,14 +7,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { range } from '../../support/state/key-ops.js';
-import { watch } from '../checkers/hooks.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { World } from '../world.js';
-import { withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { sample } from '../../soak.ts';
+import { range } from '../../support/state/key-ops.ts';
+import { watch } from '../checkers/hooks.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { World } from '../world.ts';
+import { withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 /** One-way latencies, milliseconds. */
 const distances = [5, 25, 110, 250, 500];

@@ -12,10 +12,10 @@ import {
   restoreClass,
   usersClass,
   zooKeeperClass,
-} from '../swarm.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
-import { runWorlds } from './small-worlds.js';
+} from '../swarm.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
+import { runWorlds } from './small-worlds.ts';
 
 const servers = 3;
 const seconds = 30;

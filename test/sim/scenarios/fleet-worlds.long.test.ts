@@ -5,10 +5,10 @@
 // time limit: 600 s
 
 import { test } from 'uvu';
-import { type FaultClass, fleetClass } from '../swarm.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
-import { runWorlds } from './small-worlds.js';
+import { type FaultClass, fleetClass } from '../swarm.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
+import { runWorlds } from './small-worlds.ts';
 
 const servers = 3;
 const seconds = 40;

@@ -7,16 +7,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { utf8Bytes } from '../../../src/base/text/utf8.js';
-import type { Outcome } from '../../../src/replica/api.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import { sample } from '../../soak.js';
-import { watch } from '../checkers/hooks.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { Writer } from '../workloads/writer.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
+import { utf8Bytes } from '../../../src/base/text/utf8.ts';
+import type { Outcome } from '../../../src/replica/api.ts';
+import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import { sample } from '../../soak.ts';
+import { watch } from '../checkers/hooks.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { Writer } from '../workloads/writer.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const segmentBytesMax = 131_072;
 const stream = 'much';

@@ -11,11 +11,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Machine } from '../../../src/state/machine.js';
-import { sample } from '../../soak.js';
-import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
-import { apart, clusterCount, restart, write } from './apart.js';
-import { simulate } from './simulate.js';
+import { Machine } from '../../../src/state/machine.ts';
+import { sample } from '../../soak.ts';
+import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.ts';
+import { apart, clusterCount, restart, write } from './apart.ts';
+import { simulate } from './simulate.ts';
 
 const seeds = Number(process.env['SEEDS'] ?? sample(6, 100));
 

@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const swarm = {
   ...calmSwarm(3),

@@ -7,19 +7,19 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { utf8Bytes } from '../../../src/base/text/utf8.js';
-import type { Command } from '../../../src/state/commands/commands.js';
-import { sample } from '../../soak.js';
-import { HeaderChecker } from '../checkers/etcd-checker.js';
-import { watch } from '../checkers/hooks.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { etcdClass } from '../swarm.js';
-import { EtcdClient } from '../workloads/etcd-client.js';
-import { rpcs } from '../workloads/etcd-translation.js';
-import { Writer } from '../workloads/writer.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
+import { utf8Bytes } from '../../../src/base/text/utf8.ts';
+import type { Command } from '../../../src/state/commands/commands.ts';
+import { sample } from '../../soak.ts';
+import { HeaderChecker } from '../checkers/etcd-checker.ts';
+import { watch } from '../checkers/hooks.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { etcdClass } from '../swarm.ts';
+import { EtcdClient } from '../workloads/etcd-client.ts';
+import { rpcs } from '../workloads/etcd-translation.ts';
+import { Writer } from '../workloads/writer.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const outageMillis = 15_000;
 

@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.js';
-import type { OperatorRequest } from '../../../src/proto/client/operator-methods.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import type { OperatorRequest } from '../../../src/proto/client/operator-methods.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const policy = { ...defaultPolicy, votersWanted: 3, leaderServers: ['s1'] };
 

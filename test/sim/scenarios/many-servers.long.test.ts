@@ -10,10 +10,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ServerRole } from '../../../src/transport/messages/member-record.js';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { type Measured, measureServers, type Traffic } from './many-servers.js';
+import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { type Measured, measureServers, type Traffic } from './many-servers.ts';
 
 const sizes = (process.env['MANY_SERVERS'] ?? sample('5,12', '5,25,205')).split(',').map(Number);
 

@@ -6,15 +6,15 @@
  * There are no other disturbances. The checkers run as in any world.
  */
 
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.js';
-import { raftOptionsDefault } from '../../../src/raft/options.js';
-import type { Index } from '../../../src/raft/types.js';
-import { checkpointDefaults } from '../../../src/replica/checkpoints/checkpointer.js';
-import type { ServerRole } from '../../../src/transport/messages/member-record.js';
-import { demand } from '../checkers/violation.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { Swarm } from '../swarm.js';
-import { type CalmCluster, memberAt, withCluster } from './calm-cluster.js';
+import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import { raftOptionsDefault } from '../../../src/raft/options.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import { checkpointDefaults } from '../../../src/replica/checkpoints/checkpointer.ts';
+import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import { demand } from '../checkers/violation.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { Swarm } from '../swarm.ts';
+import { type CalmCluster, memberAt, withCluster } from './calm-cluster.ts';
 
 /** What a server has sent, without the headers of the transport. */
 export interface Traffic {

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Messenger } from '../../../src/cluster/messages/messenger.js';
-import type { Miss } from '../../../src/cluster/messages/outbox.js';
-import { sample } from '../../soak.js';
-import { wrongMemberEvents } from '../checkers/member-events-checker.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { World } from '../world.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import type { Messenger } from '../../../src/cluster/messages/messenger.ts';
+import type { Miss } from '../../../src/cluster/messages/outbox.ts';
+import { sample } from '../../soak.ts';
+import { wrongMemberEvents } from '../checkers/member-events-checker.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { World } from '../world.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 function scenario(name: string, size: number, script: (cluster: CalmCluster) => void): void {
   test(name, async () => {

@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.js';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { type CalmCluster, memberAt, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { type CalmCluster, memberAt, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 /** A stop must take less than this, milliseconds. */
 const stopMillisMax = 500;

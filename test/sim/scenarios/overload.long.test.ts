@@ -6,16 +6,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { type Client, createClient } from '../../../src/client/client.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { type ConnectOptions, resolveOptions } from '../../../src/client/options.js';
-import type { ClientDialer } from '../../../src/transport/transport.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { simDialer } from '../env/sim-dialer.js';
-import type { SimProcess } from '../env/sim-process.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { dataCentreSwarm } from './many-servers.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
+import type { ClientDialer } from '../../../src/transport/transport.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { simDialer } from '../env/sim-dialer.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { dataCentreSwarm } from './many-servers.ts';
 
 /** The programs of a test, which all run on one machine. */
 class Programs {

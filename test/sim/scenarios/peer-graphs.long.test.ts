@@ -12,13 +12,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { clusterIdOf } from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
-import { sample } from '../../soak.js';
-import { sha256 } from '../checkers/bootstrap-checker.js';
-import { demand } from '../checkers/violation.js';
-import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
-import { apart, clusterCount, restart, write } from './apart.js';
-import { simulate } from './simulate.js';
+import { clusterIdOf } from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import { sample } from '../../soak.ts';
+import { sha256 } from '../checkers/bootstrap-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.ts';
+import { apart, clusterCount, restart, write } from './apart.ts';
+import { simulate } from './simulate.ts';
 
 const seeds = Number(process.env['SEEDS'] ?? sample(8, 100));
 

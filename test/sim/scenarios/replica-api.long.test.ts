@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CommandOutcome, KeysRead, Outcome } from '../../../src/replica/api.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import { range } from '../../support/state/key-ops.js';
-import { watch } from '../checkers/hooks.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
+import type { CommandOutcome, KeysRead, Outcome } from '../../../src/replica/api.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { range } from '../../support/state/key-ops.ts';
+import { watch } from '../checkers/hooks.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
 
 test('place, term and revision are known, and a stale read is answered at once', async () => {
   await inMacroTask(() => {

@@ -6,12 +6,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 /** Asks the first server, and calls `agreed` if the cluster can do without it. */
 type Question = (replica: ReplicaApi, agreed: () => void) => void;

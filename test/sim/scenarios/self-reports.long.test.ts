@@ -6,12 +6,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { watch } from '../checkers/hooks.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { watch } from '../checkers/hooks.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
 
 /** Maximum duration of every wait, milliseconds of virtual time. */
 const waitLimitMillis = 60_000;

@@ -6,9 +6,9 @@
 // time limit: 600 s
 
 import { test } from 'uvu';
-import { World } from '../world.js';
-import { dataCentreSwarm } from './many-servers.js';
-import { runWorlds } from './small-worlds.js';
+import { World } from '../world.ts';
+import { dataCentreSwarm } from './many-servers.ts';
+import { runWorlds } from './small-worlds.ts';
 
 const servers = 3;
 const seconds = 5;

@@ -8,9 +8,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { runSharedNetwork } from './shared-network.js';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { runSharedNetwork } from './shared-network.ts';
 
 const networks = Number(process.env['NETWORKS'] ?? sample(4, 12));
 

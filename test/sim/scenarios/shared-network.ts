@@ -9,12 +9,12 @@
  * The parts are those of any world, without clients.
  */
 
-import { demand } from '../checkers/violation.js';
+import { demand } from '../checkers/violation.ts';
 import {
   type LocalNetwork,
   onLocalNetwork,
   type UncheckedServer,
-} from '../env/unchecked-server.js';
+} from '../env/unchecked-server.ts';
 
 /** Duration of starts, kills and repairs, and of the quiet time after it, milliseconds. */
 const busyMillis = 60_000;

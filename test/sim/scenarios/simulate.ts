@@ -3,8 +3,8 @@
  */
 
 import { test } from 'uvu';
-import { inMacroTask } from '../env/scheduler.js';
-import { type LocalNetwork, onLocalNetwork } from '../env/unchecked-server.js';
+import { inMacroTask } from '../env/scheduler.ts';
+import { type LocalNetwork, onLocalNetwork } from '../env/unchecked-server.ts';
 
 /** Registers a test that runs with each seed from 1 to `count`. */
 export function simulate(name: string, count: number, run: (local: LocalNetwork) => void): void {

@@ -6,12 +6,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { Swarm } from '../swarm.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { Swarm } from '../swarm.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const [voters, replicas] = [3, 4];
 

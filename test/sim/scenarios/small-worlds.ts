@@ -3,10 +3,10 @@
  */
 
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { type Mark, Marks } from '../marks.js';
-import type { World } from '../world.js';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { type Mark, Marks } from '../marks.ts';
+import type { World } from '../world.ts';
 
 const worldsMax = 30;
 

@@ -5,13 +5,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import type { SimHost } from '../env/sim-host.js';
-import { snapshotDirectory } from '../env/sim-snapshots.js';
-import type { Swarm } from '../swarm.js';
-import { type CalmCluster, withCluster } from './calm-cluster.js';
-import { calmSwarm } from './many-servers.js';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { snapshotDirectory } from '../env/sim-snapshots.ts';
+import type { Swarm } from '../swarm.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
 
 const places = ['a', 'b', 'c'].map((zone) => ({ zone, host: zone, role: 'any' as const }));
 

@@ -6,13 +6,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { Marks } from '../marks.js';
-import { etcdClass, type FaultClass, storeRotClass, zooKeeperClass } from '../swarm.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
-import { withSeed } from './small-worlds.js';
+import { sample } from '../../soak.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import { Marks } from '../marks.ts';
+import { etcdClass, type FaultClass, storeRotClass, zooKeeperClass } from '../swarm.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
+import { withSeed } from './small-worlds.ts';
 
 const servers = 5;
 const seconds = 12;

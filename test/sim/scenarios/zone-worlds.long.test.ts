@@ -8,14 +8,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.js';
-import type { ServerRole } from '../../../src/transport/messages/member-record.js';
-import { sample } from '../../soak.js';
-import type { Mark } from '../marks.js';
-import { World } from '../world.js';
-import type { Place, Zones } from '../zones.js';
-import { calmSwarm } from './many-servers.js';
-import { withSeed } from './small-worlds.js';
+import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import { sample } from '../../soak.ts';
+import type { Mark } from '../marks.ts';
+import { World } from '../world.ts';
+import type { Place, Zones } from '../zones.ts';
+import { calmSwarm } from './many-servers.ts';
+import { withSeed } from './small-worlds.ts';
 
 interface Script extends Partial<Omit<Zones, 'places'>> {
   /** For each server its zone, a digit if it shares its host, and a role after a colon. */

@@ -6,13 +6,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { blockWays } from '../faults/network-faults.js';
-import { Marks } from '../marks.js';
-import { type FaultClass, overlapClass, zooKeeperClass } from '../swarm.js';
-import { World } from '../world.js';
-import { calmSwarm } from './many-servers.js';
-import { withSeed } from './small-worlds.js';
+import { sample } from '../../soak.ts';
+import { blockWays } from '../faults/network-faults.ts';
+import { Marks } from '../marks.ts';
+import { type FaultClass, overlapClass, zooKeeperClass } from '../swarm.ts';
+import { World } from '../world.ts';
+import { calmSwarm } from './many-servers.ts';
+import { withSeed } from './small-worlds.ts';
 
 const servers = 3;
 const seconds = 25;

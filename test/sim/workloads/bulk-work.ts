@@ -4,21 +4,21 @@
  * are tiny, so this reaches tombstones, the sweeper and held revisions (docs/adr/0018).
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import { Caller } from '../../../src/client/calls/caller.js';
-import type { ClientCore } from '../../../src/client/core.js';
-import { keyValueOf } from '../../../src/client/support/messages.js';
-import type { RangeRead } from '../../../src/client/types/key-shapes.js';
-import { methods } from '../../../src/proto/client/api.js';
-import type { GetRequest } from '../../../src/proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../../src/proto/protobuf.js';
-import { restOf, wholeRange } from '../../../src/state/commands/built-commands.js';
-import type { KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
-import { inlineBytesMax } from '../../../src/state/keys/key-version.js';
-import { transactionOf } from '../../support/client/transaction-words.js';
-import { text } from '../../support/state/fixtures.js';
-import type { KeyWorkParts } from './key-work.js';
-import type { KindOfRead } from './workload.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import { Caller } from '../../../src/client/calls/caller.ts';
+import type { ClientCore } from '../../../src/client/core.ts';
+import { keyValueOf } from '../../../src/client/support/messages.ts';
+import type { RangeRead } from '../../../src/client/types/key-shapes.ts';
+import { methods } from '../../../src/proto/client/api.ts';
+import type { GetRequest } from '../../../src/proto/generated/quorate/v1/quorate.ts';
+import type { Writable } from '../../../src/proto/protobuf.ts';
+import { restOf, wholeRange } from '../../../src/state/commands/built-commands.ts';
+import type { KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import { inlineBytesMax } from '../../../src/state/keys/key-version.ts';
+import { transactionOf } from '../../support/client/transaction-words.ts';
+import { text } from '../../support/state/fixtures.ts';
+import type { KeyWorkParts } from './key-work.ts';
+import type { KindOfRead } from './workload.ts';
 
 /** They lie among the keys of key-work.ts, so its transactions and reads meet them. */
 const keys = [...'abcdefghijklmnopqrst'].map((letter) => text(`c${letter}`));

@@ -4,9 +4,9 @@
  * model of the machine checks the replies of writes.
  */
 
-import type { QuorateError } from '../../../src/base/errors.js';
-import type { Rng } from '../../../src/base/rng.js';
-import type { StreamWorkParts } from './stream-work.js';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { StreamWorkParts } from './stream-work.ts';
 
 const stream = 'brief';
 

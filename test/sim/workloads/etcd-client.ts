@@ -4,11 +4,11 @@
  * Every header and every error is checked (etcd-checker.ts).
  */
 
-import { Rng } from '../../../src/base/rng.js';
-import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import { statusCode } from '../../../src/proto/grpc/grpc-status.js';
-import type { Writable } from '../../../src/proto/protobuf.js';
-import type { Since } from '../checkers/client-checker.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
+import type { Writable } from '../../../src/proto/protobuf.ts';
+import type { Since } from '../checkers/client-checker.ts';
 import {
   type Failure,
   failureOf,
@@ -16,12 +16,12 @@ import {
   type HeaderChecker,
   isResumed,
   type Rejection,
-} from '../checkers/etcd-checker.js';
-import { demand } from '../checkers/violation.js';
-import type { SimProcess } from '../env/sim-process.js';
-import type { World } from '../world.js';
-import { rpcs } from './etcd-translation.js';
-import { GrpcChannel, type OpenCall, type Rpc, type Status, sentAway } from './grpc-channel.js';
+} from '../checkers/etcd-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import type { World } from '../world.ts';
+import { rpcs } from './etcd-translation.ts';
+import { GrpcChannel, type OpenCall, type Rpc, type Status, sentAway } from './grpc-channel.ts';
 
 /** A client changes its server before one call in this many. */
 const movesEvery = 10;

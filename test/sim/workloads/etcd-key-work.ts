@@ -4,17 +4,17 @@
  * revision in its header, and each write must be found at that revision.
  */
 
-import { wholeRange } from '../../../src/state/commands/built-commands.js';
-import type { KeyOp, PutOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
-import { text } from '../../support/state/fixtures.js';
-import { KeyWorld } from '../../support/state/key-world.js';
-import type { Since } from '../checkers/client-checker.js';
-import type { Failure } from '../checkers/etcd-checker.js';
-import type { Asked } from '../checkers/history.js';
-import type { KeyCall, KeyReply } from '../checkers/key-history.js';
-import { demand } from '../checkers/violation.js';
-import { textOf } from '../models/machine-model.js';
-import type { EtcdClient } from './etcd-client.js';
+import { wholeRange } from '../../../src/state/commands/built-commands.ts';
+import type { KeyOp, PutOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import { text } from '../../support/state/fixtures.ts';
+import { KeyWorld } from '../../support/state/key-world.ts';
+import type { Since } from '../checkers/client-checker.ts';
+import type { Failure } from '../checkers/etcd-checker.ts';
+import type { Asked } from '../checkers/history.ts';
+import type { KeyCall, KeyReply } from '../checkers/key-history.ts';
+import { demand } from '../checkers/violation.ts';
+import { textOf } from '../models/machine-model.ts';
+import type { EtcdClient } from './etcd-client.ts';
 import {
   deleteRequest,
   putRequest,
@@ -25,7 +25,7 @@ import {
   type TxnResponse,
   txnRequest,
   txnResult,
-} from './etcd-translation.js';
+} from './etcd-translation.ts';
 
 /** A serializable read must be as new as what its server has shown. Its header is checked so. */
 const anyState: Since = { index: 0, isStale: true };

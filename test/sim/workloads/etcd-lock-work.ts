@@ -7,13 +7,13 @@
  * renewals have promised (lease-checker.ts), and is reported as lost only if it is.
  */
 
-import type { LeaseRequest } from '../../../src/proto/generated/etcdserverpb/lease.js';
-import { text } from '../../support/state/fixtures.js';
-import type { HeaderCheck } from '../checkers/etcd-checker.js';
-import { demand } from '../checkers/violation.js';
-import { textOf } from '../models/machine-model.js';
-import type { EtcdClient, EtcdStream } from './etcd-client.js';
-import { rpcs } from './etcd-translation.js';
+import type { LeaseRequest } from '../../../src/proto/generated/etcdserverpb/lease.ts';
+import { text } from '../../support/state/fixtures.ts';
+import type { HeaderCheck } from '../checkers/etcd-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import { textOf } from '../models/machine-model.ts';
+import type { EtcdClient, EtcdStream } from './etcd-client.ts';
+import { rpcs } from './etcd-translation.ts';
 
 const lockName = 'mutex';
 

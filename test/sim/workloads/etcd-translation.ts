@@ -9,12 +9,12 @@ import type {
   KeyValue,
   RangeResult,
   TxnResult,
-} from '../../../src/base/data.js';
-import { leaseIdOf64 } from '../../../src/base/lease-id.js';
-import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.js';
-import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.js';
-import type { MessageType, Writable } from '../../../src/proto/protobuf.js';
+} from '../../../src/base/data.ts';
+import { leaseIdOf64 } from '../../../src/base/lease-id.ts';
+import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
+import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
+import type { MessageType, Writable } from '../../../src/proto/protobuf.ts';
 import type {
   Compare,
   DeleteRangeOp,
@@ -22,9 +22,9 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../src/state/commands/key-commands.js';
-import { demand } from '../checkers/violation.js';
-import type { Rpc } from './grpc-channel.js';
+} from '../../../src/state/commands/key-commands.ts';
+import { demand } from '../checkers/violation.ts';
+import type { Rpc } from './grpc-channel.ts';
 
 function rpc<Q, R>(path: string, request: MessageType<Q>, response: MessageType<R>): Rpc<Q, R> {
   return { path: `/${path.includes('.') ? '' : 'etcdserverpb.'}${path}`, request, response };

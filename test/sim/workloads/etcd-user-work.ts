@@ -9,21 +9,21 @@
  * with the last state that this server has shown.
  */
 
-import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.js';
+import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.ts';
 import {
   Empty,
   HeaderOnly,
   type WatchResponse,
-} from '../../../src/proto/generated/etcdserverpb/kv.js';
-import type { MessageType, Writable } from '../../../src/proto/protobuf.js';
-import type { Index } from '../../../src/raft/types.js';
-import { text } from '../../support/state/fixtures.js';
-import type { Since } from '../checkers/client-checker.js';
-import type { Failure } from '../checkers/etcd-checker.js';
-import { demand } from '../checkers/violation.js';
-import { guest } from '../models/auth-model.js';
-import type { EtcdClient } from './etcd-client.js';
-import { rpcs } from './etcd-translation.js';
+} from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import type { MessageType, Writable } from '../../../src/proto/protobuf.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import { text } from '../../support/state/fixtures.ts';
+import type { Since } from '../checkers/client-checker.ts';
+import type { Failure } from '../checkers/etcd-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import { guest } from '../models/auth-model.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { rpcs } from './etcd-translation.ts';
 
 /** The key of the guest's permission. */
 const key = text('secret');

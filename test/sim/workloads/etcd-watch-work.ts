@@ -8,19 +8,19 @@
  * Kubernetes' caches depend on that.
  */
 
-import type { KeyEvent } from '../../../src/client/types/key-shapes.js';
+import type { KeyEvent } from '../../../src/client/types/key-shapes.ts';
 import type {
   Event,
   WatchRequest,
   WatchResponse,
-} from '../../../src/proto/generated/etcdserverpb/kv.js';
-import { text } from '../../support/state/fixtures.js';
-import { KeyWorld } from '../../support/state/key-world.js';
-import type { HeaderCheck } from '../checkers/etcd-checker.js';
-import { demand } from '../checkers/violation.js';
-import { WatchChecker, type Watched } from '../checkers/watch-checker.js';
-import type { EtcdClient, EtcdStream } from './etcd-client.js';
-import { pairOf, rangeWords, rpcs } from './etcd-translation.js';
+} from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import { text } from '../../support/state/fixtures.ts';
+import { KeyWorld } from '../../support/state/key-world.ts';
+import type { HeaderCheck } from '../checkers/etcd-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import { WatchChecker, type Watched } from '../checkers/watch-checker.ts';
+import type { EtcdClient, EtcdStream } from './etcd-client.ts';
+import { pairOf, rangeWords, rpcs } from './etcd-translation.ts';
 
 const watchesMax = 4;
 

@@ -6,16 +6,16 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import { HeaderChecker } from '../checkers/etcd-checker.js';
-import { guest } from '../models/auth-model.js';
-import { etcdClass, usersClass } from '../swarm.js';
-import type { World } from '../world.js';
-import { EtcdClient } from './etcd-client.js';
-import { EtcdKeyWork } from './etcd-key-work.js';
-import { EtcdLockWork } from './etcd-lock-work.js';
-import { EtcdUserWork } from './etcd-user-work.js';
-import { EtcdWatchWork } from './etcd-watch-work.js';
-import { GuestWork } from './guest-work.js';
+import { HeaderChecker } from '../checkers/etcd-checker.ts';
+import { guest } from '../models/auth-model.ts';
+import { etcdClass, usersClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import { EtcdClient } from './etcd-client.ts';
+import { EtcdKeyWork } from './etcd-key-work.ts';
+import { EtcdLockWork } from './etcd-lock-work.ts';
+import { EtcdUserWork } from './etcd-user-work.ts';
+import { EtcdWatchWork } from './etcd-watch-work.ts';
+import { GuestWork } from './guest-work.ts';
 
 /** Two clients compete for the lock. */
 const clientCount = 2;

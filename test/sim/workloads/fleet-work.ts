@@ -5,17 +5,17 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import { QuorateError } from '../../../src/base/errors.js';
-import { streamsOf } from '../../../src/client/machine/records.js';
-import { until } from '../../../src/client/support/abort.js';
-import type { StateMachine } from '../../../src/client/types/machine-shapes.js';
-import type { ShardHandler } from '../../../src/client/types/shard-shapes.js';
-import { CommandChecker } from '../checkers/command-checker.js';
-import { ownedStream, ShardChecker, shardCount } from '../checkers/shard-checker.js';
-import { fleetClass } from '../swarm.js';
-import type { World } from '../world.js';
-import { Programs } from './programs.js';
-import type { Life, Program } from './queue-program.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import { streamsOf } from '../../../src/client/machine/records.ts';
+import { until } from '../../../src/client/support/abort.ts';
+import type { StateMachine } from '../../../src/client/types/machine-shapes.ts';
+import type { ShardHandler } from '../../../src/client/types/shard-shapes.ts';
+import { CommandChecker } from '../checkers/command-checker.ts';
+import { ownedStream, ShardChecker, shardCount } from '../checkers/shard-checker.ts';
+import { fleetClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import { Programs } from './programs.ts';
+import type { Life, Program } from './queue-program.ts';
 
 const ownMistake = new Error('a mistake of the handler');
 

@@ -4,15 +4,15 @@
  * as not sent. It ignores the server's flow control, because its requests are small.
  */
 
-import { statusCode } from '../../../src/proto/grpc/grpc-status.js';
-import type { Headers } from '../../../src/proto/grpc/http2-stream.js';
-import { decode, encode, type MessageType, type Writable } from '../../../src/proto/protobuf.js';
-import { u32 } from '../../support/api/http2-frames.js';
-import { demand } from '../checkers/violation.js';
-import type { Party } from '../env/connection.js';
-import type { Network } from '../env/network.js';
-import { type Frame, readFrames, writeFrame } from '../env/sim-http2.js';
-import { SimSocket } from '../env/sim-socket.js';
+import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
+import type { Headers } from '../../../src/proto/grpc/http2-stream.ts';
+import { decode, encode, type MessageType, type Writable } from '../../../src/proto/protobuf.ts';
+import { u32 } from '../../support/api/http2-frames.ts';
+import { demand } from '../checkers/violation.ts';
+import type { Party } from '../env/connection.ts';
+import type { Network } from '../env/network.ts';
+import { type Frame, readFrames, writeFrame } from '../env/sim-http2.ts';
+import { SimSocket } from '../env/sim-socket.ts';
 
 const dialMillisMax = 3000;
 

@@ -10,24 +10,24 @@
  * served, and so not kept alive, without its permission.
  */
 
-import type { QuorateError } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import { type Client, createClient } from '../../../src/client/client.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { resolveOptions } from '../../../src/client/options.js';
-import type { Index } from '../../../src/raft/types.js';
-import { named } from '../../../src/state/commands/auth-commands.js';
-import { prefixed } from '../../../src/state/commands/built-commands.js';
-import { changeAuth } from '../../support/client/auth-changes.js';
-import { type Session, ZkClient } from '../../support/zookeeper/zk-client.js';
-import { demand } from '../checkers/violation.js';
-import { simDialer } from '../env/sim-dialer.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { SimProcess } from '../env/sim-process.js';
-import { SimSocket } from '../env/sim-socket.js';
-import { type Guarded, guest } from '../models/auth-model.js';
-import { zooKeeperClass } from '../swarm.js';
-import type { World } from '../world.js';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import { named } from '../../../src/state/commands/auth-commands.ts';
+import { prefixed } from '../../../src/state/commands/built-commands.ts';
+import { changeAuth } from '../../support/client/auth-changes.ts';
+import { type Session, ZkClient } from '../../support/zookeeper/zk-client.ts';
+import { demand } from '../checkers/violation.ts';
+import { simDialer } from '../env/sim-dialer.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import { SimSocket } from '../env/sim-socket.ts';
+import { type Guarded, guest } from '../models/auth-model.ts';
+import { zooKeeperClass } from '../swarm.ts';
+import type { World } from '../world.ts';
 
 /** The name of the key and of the stream, and a znode that ZooKeeper's other clients change. */
 const name = 'secret';

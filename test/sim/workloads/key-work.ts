@@ -4,14 +4,14 @@
  * histories of single keys do not support transactions. The check has every revision of the store.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { RangeRead } from '../../../src/client/types/key-shapes.js';
-import type { Index } from '../../../src/raft/types.js';
-import type { TxnOp } from '../../../src/state/commands/key-commands.js';
-import { keysOf, rangeWordsOf, transactionOf } from '../../support/client/transaction-words.js';
-import { text } from '../../support/state/fixtures.js';
-import { KeyWorld } from '../../support/state/key-world.js';
-import type { StreamWorkParts } from './stream-work.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { RangeRead } from '../../../src/client/types/key-shapes.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import type { TxnOp } from '../../../src/state/commands/key-commands.ts';
+import { keysOf, rangeWordsOf, transactionOf } from '../../support/client/transaction-words.ts';
+import { text } from '../../support/state/fixtures.ts';
+import { KeyWorld } from '../../support/state/key-world.ts';
+import type { StreamWorkParts } from './stream-work.ts';
 
 /** Dependencies of the work. */
 export interface KeyWorkParts extends StreamWorkParts {

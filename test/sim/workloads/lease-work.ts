@@ -3,10 +3,10 @@
  * sometimes dies while it has leases. If locks are enabled, it uses one, too.
  */
 
-import { Rng } from '../../../src/base/rng.js';
-import type { Lease } from '../../../src/client/calls/lease.js';
-import type { WorkloadKnobs } from '../swarm.js';
-import { LockWork, type LockWorkParts } from './lock-work.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { Lease } from '../../../src/client/calls/lease.ts';
+import type { WorkloadKnobs } from '../swarm.ts';
+import { LockWork, type LockWorkParts } from './lock-work.ts';
 
 /** Maximum number of leases of one client. */
 const heldMax = 3;

@@ -4,12 +4,12 @@
  * check can prove that no old holder wrote after a new one.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Lock } from '../../../src/client/calls/lock-calls.js';
-import type { Client } from '../../../src/client/client.js';
-import type { ClientChecker } from '../checkers/client-checker.js';
-import type { Marks } from '../marks.js';
-import type { OpenCalls } from './open-calls.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Lock } from '../../../src/client/calls/lock-calls.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { ClientChecker } from '../checkers/client-checker.ts';
+import type { Marks } from '../marks.ts';
+import type { OpenCalls } from './open-calls.ts';
 
 /** The stream that is written under the lock. */
 export const lockedStream = 'locked';

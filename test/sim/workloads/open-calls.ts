@@ -3,9 +3,9 @@
  * when the client dies.
  */
 
-import { QuorateError } from '../../../src/base/errors.js';
-import { isError } from '../checkers/outcome.js';
-import type { Trace } from '../trace.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import { isError } from '../checkers/outcome.ts';
+import type { Trace } from '../trace.ts';
 
 /** Handles a failed call: whether it was certainly not done, and why. */
 export type Failed = (isSure: boolean, error: QuorateError) => void;

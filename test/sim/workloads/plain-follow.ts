@@ -2,9 +2,9 @@
  * A client that follows a plain stream from its beginning, without end.
  */
 
-import type { Client } from '../../../src/client/client.js';
-import type { ClientChecker } from '../checkers/client-checker.js';
-import type { Marks } from '../marks.js';
+import type { Client } from '../../../src/client/client.ts';
+import type { ClientChecker } from '../checkers/client-checker.ts';
+import type { Marks } from '../marks.ts';
 
 /** Dependencies of the follow. */
 export interface PlainFollowParts {

@@ -4,14 +4,14 @@
  * they must complete their work.
  */
 
-import { Rng } from '../../../src/base/rng.js';
-import { createClient } from '../../../src/client/client.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { resolveOptions } from '../../../src/client/options.js';
-import { simDialer } from '../env/sim-dialer.js';
-import type { World } from '../world.js';
-import { OpenCalls } from './open-calls.js';
-import type { Life, Program } from './queue-program.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
+import { simDialer } from '../env/sim-dialer.ts';
+import type { World } from '../world.ts';
+import { OpenCalls } from './open-calls.ts';
+import type { Life, Program } from './queue-program.ts';
 
 const clientQueueBytesMax = 1 << 20;
 

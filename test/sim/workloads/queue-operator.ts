@@ -5,9 +5,9 @@
  * retention, and tries to trim it, neither of which may cost a job (delivery-checker.ts).
  */
 
-import { jobStream } from '../checkers/delivery-checker.js';
-import type { World } from '../world.js';
-import type { Life, Program } from './queue-program.js';
+import { jobStream } from '../checkers/delivery-checker.ts';
+import type { World } from '../world.ts';
+import type { Life, Program } from './queue-program.ts';
 
 /** The longest pause, and the longest time between two, milliseconds. */
 const pauseMillisMax = 2000;

@@ -7,11 +7,11 @@
  * to live. The model checks their replies.
  */
 
-import type { Client } from '../../../src/client/client.js';
-import { jobStream, outPrefix } from '../checkers/delivery-checker.js';
-import { demand } from '../checkers/violation.js';
-import type { World } from '../world.js';
-import type { Life, Program } from './queue-program.js';
+import type { Client } from '../../../src/client/client.ts';
+import { jobStream, outPrefix } from '../checkers/delivery-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import type { World } from '../world.ts';
+import type { Life, Program } from './queue-program.ts';
 
 /** The stream whose records have keys. */
 export const keyedStream = `${outPrefix}keyed`;

@@ -3,10 +3,10 @@
  * own. What a program keeps outside of them survives its restart, like a file.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Client } from '../../../src/client/client.js';
-import type { SimProcess } from '../env/sim-process.js';
-import type { OpenCalls } from './open-calls.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import type { OpenCalls } from './open-calls.ts';
 
 /** One run of a program. */
 export interface Life {

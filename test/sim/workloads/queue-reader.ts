@@ -4,12 +4,12 @@
  * once, in the order of the log.
  */
 
-import type { QuorateError } from '../../../src/base/errors.js';
-import { outPrefix } from '../checkers/delivery-checker.js';
-import { demand } from '../checkers/violation.js';
-import type { World } from '../world.js';
-import { keyedStream } from './queue-producer.js';
-import type { Life, Program } from './queue-program.js';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import { outPrefix } from '../checkers/delivery-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import type { World } from '../world.ts';
+import { keyedStream } from './queue-producer.ts';
+import type { Life, Program } from './queue-program.ts';
 
 /** The key that is followed. */
 const key = 'k0';

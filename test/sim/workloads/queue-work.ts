@@ -5,15 +5,15 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import { DeliveryChecker } from '../checkers/delivery-checker.js';
-import { jobsClass, pausesClass } from '../swarm.js';
-import type { World } from '../world.js';
-import { Programs } from './programs.js';
-import { QueueOperator } from './queue-operator.js';
-import { QueueProducer } from './queue-producer.js';
-import type { Program } from './queue-program.js';
-import { QueueReader } from './queue-reader.js';
-import { QueueWorker } from './queue-worker.js';
+import { DeliveryChecker } from '../checkers/delivery-checker.ts';
+import { jobsClass, pausesClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import { Programs } from './programs.ts';
+import { QueueOperator } from './queue-operator.ts';
+import { QueueProducer } from './queue-producer.ts';
+import type { Program } from './queue-program.ts';
+import { QueueReader } from './queue-reader.ts';
+import { QueueWorker } from './queue-worker.ts';
 
 /** The queue workload of a world. */
 export class QueueWork {

@@ -4,8 +4,8 @@
  * the consumer stops when its group has nothing left.
  */
 
-import { QuorateError } from '../../../src/base/errors.js';
-import type { Job } from '../../../src/client/types/group-shapes.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import type { Job } from '../../../src/client/types/group-shapes.ts';
 import {
   type DeliveryChecker,
   deadPrefix,
@@ -13,10 +13,10 @@ import {
   doneStream,
   type Handling,
   jobStream,
-} from '../checkers/delivery-checker.js';
-import { demand } from '../checkers/violation.js';
-import type { World } from '../world.js';
-import type { Life, Program } from './queue-program.js';
+} from '../checkers/delivery-checker.ts';
+import { demand } from '../checkers/violation.ts';
+import type { World } from '../world.ts';
+import type { Life, Program } from './queue-program.ts';
 
 /** A hanging handler takes up to twice as long as this, milliseconds. */
 const ackTimeoutMillis = 1500;

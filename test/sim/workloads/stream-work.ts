@@ -4,17 +4,17 @@
  * same streams, each with its own outdated knowledge, so many requests are rejected.
  */
 
-import type { StreamState } from '../../../src/base/data.js';
-import type { QuorateError } from '../../../src/base/errors.js';
-import type { Rng } from '../../../src/base/rng.js';
-import type { Client } from '../../../src/client/client.js';
-import type { AppendOptions, ReadResult, StreamChanged } from '../../../src/client/types/calls.js';
-import type { StreamRecord } from '../../../src/proto/client/client-messages.js';
-import type { ClientChecker } from '../checkers/client-checker.js';
-import type { Marks } from '../marks.js';
-import { DeletionWork } from './deletion-work.js';
-import type { OpenCalls } from './open-calls.js';
-import type { KindOfRead } from './workload.js';
+import type { StreamState } from '../../../src/base/data.ts';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { AppendOptions, ReadResult, StreamChanged } from '../../../src/client/types/calls.ts';
+import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
+import type { ClientChecker } from '../checkers/client-checker.ts';
+import type { Marks } from '../marks.ts';
+import { DeletionWork } from './deletion-work.ts';
+import type { OpenCalls } from './open-calls.ts';
+import type { KindOfRead } from './workload.ts';
 
 /** Dependencies of the work. */
 export interface StreamWorkParts {

@@ -3,18 +3,18 @@
  * immediately or with a delay. A watch that was ended by a compaction is restarted where possible.
  */
 
-import { QuorateError } from '../../../src/base/errors.js';
-import type { Rng } from '../../../src/base/rng.js';
-import { takes } from '../../../src/client/arguments.js';
-import { watchRequest } from '../../../src/client/calls/key-calls.js';
-import type { Client } from '../../../src/client/client.js';
-import type { Watch, WatchOptions } from '../../../src/client/types/key-shapes.js';
-import { keyRangeOf, keysOf } from '../../support/client/transaction-words.js';
-import type { KeyModel } from '../../support/state/key-model.js';
-import { KeyWorld } from '../../support/state/key-world.js';
-import { WatchChecker } from '../checkers/watch-checker.js';
-import type { SimProcess } from '../env/sim-process.js';
-import type { Marks } from '../marks.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import type { Rng } from '../../../src/base/rng.ts';
+import { takes } from '../../../src/client/arguments.ts';
+import { watchRequest } from '../../../src/client/calls/key-calls.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { Watch, WatchOptions } from '../../../src/client/types/key-shapes.ts';
+import { keyRangeOf, keysOf } from '../../support/client/transaction-words.ts';
+import type { KeyModel } from '../../support/state/key-model.ts';
+import { KeyWorld } from '../../support/state/key-world.ts';
+import { WatchChecker } from '../checkers/watch-checker.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import type { Marks } from '../marks.ts';
 
 /** Maximum number of watches of one client. */
 const watchesMax = 4;

@@ -4,31 +4,31 @@
  * the checks.
  */
 
-import type { ErrorCode } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import { type Client, createClient } from '../../../src/client/client.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { resolveOptions } from '../../../src/client/options.js';
-import type { CallOptions, Data } from '../../../src/client/types/calls.js';
-import type { Index } from '../../../src/raft/types.js';
-import { questionOf } from '../../support/client/transaction-words.js';
-import type { ClientChecker, Since } from '../checkers/client-checker.js';
-import { type Asked, gotReply, type History } from '../checkers/history.js';
-import type { KeyReply } from '../checkers/key-history.js';
-import type { Network } from '../env/network.js';
-import { simDialer } from '../env/sim-dialer.js';
-import type { SimProcess } from '../env/sim-process.js';
-import type { Marks } from '../marks.js';
-import { textOf } from '../models/machine-model.js';
-import type { WorkloadKnobs } from '../swarm.js';
-import type { Trace } from '../trace.js';
-import { BulkWork } from './bulk-work.js';
-import { KeyWork } from './key-work.js';
-import { LeaseWork } from './lease-work.js';
-import { type Failed, OpenCalls } from './open-calls.js';
-import { followPlainly } from './plain-follow.js';
-import { StreamWork } from './stream-work.js';
-import { WatchWork } from './watch-work.js';
+import type { ErrorCode } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
+import type { CallOptions, Data } from '../../../src/client/types/calls.ts';
+import type { Index } from '../../../src/raft/types.ts';
+import { questionOf } from '../../support/client/transaction-words.ts';
+import type { ClientChecker, Since } from '../checkers/client-checker.ts';
+import { type Asked, gotReply, type History } from '../checkers/history.ts';
+import type { KeyReply } from '../checkers/key-history.ts';
+import type { Network } from '../env/network.ts';
+import { simDialer } from '../env/sim-dialer.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import type { Marks } from '../marks.ts';
+import { textOf } from '../models/machine-model.ts';
+import type { WorkloadKnobs } from '../swarm.ts';
+import type { Trace } from '../trace.ts';
+import { BulkWork } from './bulk-work.ts';
+import { KeyWork } from './key-work.ts';
+import { LeaseWork } from './lease-work.ts';
+import { type Failed, OpenCalls } from './open-calls.ts';
+import { followPlainly } from './plain-follow.ts';
+import { StreamWork } from './stream-work.ts';
+import { WatchWork } from './watch-work.ts';
 
 /** Maximum number of pending calls of one client. */
 const openMax = 16;

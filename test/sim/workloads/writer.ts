@@ -3,11 +3,11 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { Outcome } from '../../../src/replica/api.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import type { SimHost } from '../env/sim-host.js';
-import type { World } from '../world.js';
+import type { Outcome } from '../../../src/replica/api.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import type { World } from '../world.ts';
 
 /** Writes and waits. */
 export class Writer {

@@ -4,14 +4,14 @@
  * while writes are open. All that it receives is checked (zookeeper-checker.ts).
  */
 
-import { Rng } from '../../../src/base/rng.js';
-import { type Answer, type Session, ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
-import { demand } from '../checkers/violation.js';
-import { ZooKeeperChecker } from '../checkers/zookeeper-checker.js';
-import type { SimProcess } from '../env/sim-process.js';
-import { SimSocket } from '../env/sim-socket.js';
-import type { World } from '../world.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Answer, type Session, ZkClient } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
+import { demand } from '../checkers/violation.ts';
+import { ZooKeeperChecker } from '../checkers/zookeeper-checker.ts';
+import type { SimProcess } from '../env/sim-process.ts';
+import { SimSocket } from '../env/sim-socket.ts';
+import type { World } from '../world.ts';
 
 const dialMillisMax = 1000;
 

@@ -5,9 +5,9 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import { zooKeeperClass } from '../swarm.js';
-import type { World } from '../world.js';
-import { ZooKeeperClient } from './zookeeper-client.js';
+import { zooKeeperClass } from '../swarm.ts';
+import type { World } from '../world.ts';
+import { ZooKeeperClient } from './zookeeper-client.ts';
 
 const clientCount = 3;
 

@@ -5,15 +5,15 @@
 
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
-import type { Method } from '../../../src/api/grpc/methods.js';
-import { bytesOf } from '../../../src/api/http/json-messages.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { createClientDialer } from '../../../src/client/connection/client-dialer.js';
-import { descriptors } from '../../../src/proto/descriptors.js';
-import { BatchLine, call as batched } from '../api/batch-line.js';
-import type { EtcdClient } from '../etcd/etcd-client.js';
-import type { ZkClient } from '../zookeeper/zk-client.js';
-import type { Request } from '../zookeeper/zk-codec.js';
+import type { Method } from '../../../src/api/grpc/methods.ts';
+import { bytesOf } from '../../../src/api/http/json-messages.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { createClientDialer } from '../../../src/client/connection/client-dialer.ts';
+import { descriptors } from '../../../src/proto/descriptors.ts';
+import { BatchLine, call as batched } from '../api/batch-line.ts';
+import type { EtcdClient } from '../etcd/etcd-client.ts';
+import type { ZkClient } from '../zookeeper/zk-client.ts';
+import type { Request } from '../zookeeper/zk-codec.ts';
 
 /** The errors of all interfaces for a missing login or permission. */
 const denial =

@@ -4,13 +4,13 @@
 
 import { get } from 'node:http';
 import { connect as connectSocket } from 'node:net';
-import { hostOf, portOf } from '../../../src/base/encoding/addresses.js';
-import { connect } from '../../../src/client/connect.js';
-import { RangeRequest, RangeResponse } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as health from '../../../src/proto/generated/grpc/health/v1/health.js';
-import * as reflection from '../../../src/proto/generated/grpc/reflection/v1/reflection.js';
-import { EtcdClient } from '../etcd/etcd-client.js';
-import { ZkClient } from '../zookeeper/zk-client.js';
+import { hostOf, portOf } from '../../../src/base/encoding/addresses.ts';
+import { connect } from '../../../src/client/connect.ts';
+import { RangeRequest, RangeResponse } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as health from '../../../src/proto/generated/grpc/health/v1/health.ts';
+import * as reflection from '../../../src/proto/generated/grpc/reflection/v1/reflection.ts';
+import { EtcdClient } from '../etcd/etcd-client.ts';
+import { ZkClient } from '../zookeeper/zk-client.ts';
 
 /** The status of a page, on a new connection. */
 export function pageStatus(address: string, path: string): Promise<number | undefined> {

@@ -4,10 +4,10 @@
  * members name none, so they fail after their check.
  */
 
-import type { opCode } from '../../../src/api/zookeeper/requests.js';
-import type { Names } from '../../../src/state/commands/permission-names.js';
-import { text } from '../state/fixtures.js';
-import type { Request } from '../zookeeper/zk-codec.js';
+import type { opCode } from '../../../src/api/zookeeper/requests.ts';
+import type { Names } from '../../../src/state/commands/permission-names.ts';
+import { text } from '../state/fixtures.ts';
+import type { Request } from '../zookeeper/zk-codec.ts';
 
 /** `nothing`, `a login`, `root`, `a server`, or permissions such as `read key, write stream`. */
 export type Needs = string;

@@ -3,13 +3,13 @@
  */
 
 import { hashSync } from 'bcryptjs';
-import { type Client, connect } from '../../../src/client/connect.js';
-import type { ServerOptions } from '../../../src/server/embed.js';
-import type { Permission } from '../../../src/state/commands/auth-commands.js';
-import { type Change, changeAuth } from '../client/auth-changes.js';
-import { createTestServer } from '../server/test-server.js';
-import { withDirectory } from '../server/with-directory.js';
-import { ZkClient } from '../zookeeper/zk-client.js';
+import { type Client, connect } from '../../../src/client/connect.ts';
+import type { ServerOptions } from '../../../src/server/embed.ts';
+import type { Permission } from '../../../src/state/commands/auth-commands.ts';
+import { type Change, changeAuth } from '../client/auth-changes.ts';
+import { createTestServer } from '../server/test-server.ts';
+import { withDirectory } from '../server/with-directory.ts';
+import { ZkClient } from '../zookeeper/zk-client.ts';
 
 /** The secret of the cluster. */
 export const secret = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;

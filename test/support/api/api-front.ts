@@ -2,19 +2,19 @@
  * Serves `quorate.v1` to clients on a `ClientStream`, for tests without HTTP/2.
  */
 
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
-import type { Authorizer } from '../../../src/api/auth/authorizer.js';
-import type { Api } from '../../../src/api/common/api.js';
-import type { Front } from '../../../src/api/common/front.js';
-import { ServerSession } from '../../../src/api/common/server-session.js';
-import type { ClientPath } from '../../../src/api/grpc/methods.js';
-import { serveStream } from '../../../src/api/quorate/batch/stream-call.js';
-import { type QuorateOptions, quorateApi } from '../../../src/api/quorate/quorate-api.js';
-import type { Clock } from '../../../src/base/clock.js';
-import { silentLog } from '../../../src/base/log.js';
-import type { Usage } from '../../../src/base/metrics/usage.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import type { ClientStream } from '../../../src/transport/transport.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import type { Authorizer } from '../../../src/api/auth/authorizer.ts';
+import type { Api } from '../../../src/api/common/api.ts';
+import type { Front } from '../../../src/api/common/front.ts';
+import { ServerSession } from '../../../src/api/common/server-session.ts';
+import type { ClientPath } from '../../../src/api/grpc/methods.ts';
+import { serveStream } from '../../../src/api/quorate/batch/stream-call.ts';
+import { type QuorateOptions, quorateApi } from '../../../src/api/quorate/quorate-api.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import type { Usage } from '../../../src/base/metrics/usage.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ClientStream } from '../../../src/transport/transport.ts';
 
 /** A client with the secret. */
 export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoot: true };

@@ -7,11 +7,11 @@ import {
   batchResponseOf,
   methods,
   responseOf,
-} from '../../../src/proto/client/api.js';
-import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.js';
-import { type Decoded, encode, type Writable } from '../../../src/proto/protobuf.js';
-import type { ClientStream } from '../../../src/transport/transport.js';
-import type { Message } from './grpc-client.js';
+} from '../../../src/proto/client/api.ts';
+import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
+import { type Decoded, encode, type Writable } from '../../../src/proto/protobuf.ts';
+import type { ClientStream } from '../../../src/transport/transport.ts';
+import type { Message } from './grpc-client.ts';
 
 export type BatchCall = Writable<v1.BatchCall>;
 

@@ -2,14 +2,14 @@
  * A client of Batch for tests, at a cluster in memory.
  */
 
-import type { QuorateOptions } from '../../../src/api/quorate/quorate-api.js';
-import type { ErrorInfo } from '../../../src/base/errors.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import { MemoryCluster } from '../client/memory-cluster.js';
-import { type MemoryStream, streamPair } from '../client/memory-stream.js';
-import { FakeClock } from '../fake-clock.js';
-import { rootClient } from './api-front.js';
-import { type BatchCall, BatchLine, call } from './batch-line.js';
+import type { QuorateOptions } from '../../../src/api/quorate/quorate-api.ts';
+import type { ErrorInfo } from '../../../src/base/errors.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { MemoryCluster } from '../client/memory-cluster.ts';
+import { type MemoryStream, streamPair } from '../client/memory-stream.ts';
+import { FakeClock } from '../fake-clock.ts';
+import { rootClient } from './api-front.ts';
+import { type BatchCall, BatchLine, call } from './batch-line.ts';
 
 /** A client with a session, and its cluster. */
 export class Talker extends BatchLine {

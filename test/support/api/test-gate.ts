@@ -2,13 +2,13 @@
  * The gate for a front end that a test runs without the one for gRPC, which usually owns it.
  */
 
-import { Authorizer } from '../../../src/api/auth/authorizer.js';
-import type { LoginOptions } from '../../../src/api/auth/logins.js';
-import { LocalState } from '../../../src/api/common/local-state.js';
-import { ServerSession } from '../../../src/api/common/server-session.js';
-import type { Clock } from '../../../src/base/clock.js';
-import { silentLog as log } from '../../../src/base/log.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
+import { Authorizer } from '../../../src/api/auth/authorizer.ts';
+import type { LoginOptions } from '../../../src/api/auth/logins.ts';
+import { LocalState } from '../../../src/api/common/local-state.ts';
+import { ServerSession } from '../../../src/api/common/server-session.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { silentLog as log } from '../../../src/base/log.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
 
 /** Makes a gate that sends no request by itself. It cannot check passwords. */
 export function testGate(replica: ReplicaApi, clock: Clock): () => Authorizer {

@@ -12,10 +12,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.js';
-import { RetryingStore } from '../../../src/tools/backup/continuous/retrying-store.js';
-import { S3Store } from '../../../src/tools/backup/continuous/s3-store.js';
-import { StoreClock } from './store-clock.js';
+import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.ts';
+import { RetryingStore } from '../../../src/tools/backup/continuous/retrying-store.ts';
+import { S3Store } from '../../../src/tools/backup/continuous/s3-store.ts';
+import { StoreClock } from './store-clock.ts';
 
 interface Reply {
   readonly status: number;

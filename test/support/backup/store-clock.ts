@@ -3,9 +3,9 @@
  * passes only when the test fires it. So the load of the machine cannot change the result.
  */
 
-import type { Timer } from '../../../src/base/clock.js';
-import { idleMillisMax } from '../../../src/tools/backup/continuous/retrying-store.js';
-import { FakeClock } from '../fake-clock.js';
+import type { Timer } from '../../../src/base/clock.ts';
+import { idleMillisMax } from '../../../src/tools/backup/continuous/retrying-store.ts';
+import { FakeClock } from '../fake-clock.ts';
 
 export class StoreClock extends FakeClock {
   override after(millis: number, then: () => void): Timer {

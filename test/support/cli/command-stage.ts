@@ -2,13 +2,13 @@
  * A command of the command line against a cluster in memory, and what it prints.
  */
 
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { CommandContext } from '../../../src/cli/common/context.js';
-import { describeError } from '../../../src/cli/common/error-text.js';
-import { runCommandLine } from '../../../src/cli/common/usage.js';
-import { buildShellProgram } from '../../../src/cli/program.js';
-import type { Client } from '../../../src/client/client.js';
-import { MemoryCluster } from '../client/memory-cluster.js';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { CommandContext } from '../../../src/cli/common/context.ts';
+import { describeError } from '../../../src/cli/common/error-text.ts';
+import { runCommandLine } from '../../../src/cli/common/usage.ts';
+import { buildShellProgram } from '../../../src/cli/program.ts';
+import type { Client } from '../../../src/client/client.ts';
+import { MemoryCluster } from '../client/memory-cluster.ts';
 
 /** To be ended: a server looks for its leader as long as it has clients, and at its leases as long
  * as there are any. */

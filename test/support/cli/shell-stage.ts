@@ -2,9 +2,9 @@
  * A shell against a cluster in memory: each line goes through the parser of the command line.
  */
 
-import { buildShellProgram } from '../../../src/cli/program.js';
-import { ShellCommands } from '../../../src/cli/shell/shell-commands.js';
-import { CommandStage } from './command-stage.js';
+import { buildShellProgram } from '../../../src/cli/program.ts';
+import { ShellCommands } from '../../../src/cli/shell/shell-commands.ts';
+import { CommandStage } from './command-stage.ts';
 
 /** A cluster, and a shell that is connected to it. */
 export class ShellStage extends CommandStage {

@@ -3,13 +3,13 @@
  * goes on as `quorate snapshot restore` makes it.
  */
 
-import type { ReplacedCluster, StreamRecord } from '../../../src/proto/client/client-messages.js';
-import type { Entry } from '../../../src/raft/types.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { floorAt, numbersBehind, rowsForNewCluster } from '../../../src/state/new-cluster.js';
-import { MachineRestoring } from '../../../src/state/restoring.js';
-import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.js';
-import type { MemoryCluster } from './memory-cluster.js';
+import type { ReplacedCluster, StreamRecord } from '../../../src/proto/client/client-messages.ts';
+import type { Entry } from '../../../src/raft/types.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { floorAt, numbersBehind, rowsForNewCluster } from '../../../src/state/new-cluster.ts';
+import { MachineRestoring } from '../../../src/state/restoring.ts';
+import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import type { MemoryCluster } from './memory-cluster.ts';
 
 /** What a backup is taken of. */
 export type BackedUp = Pick<MemoryCluster, 'machine' | 'clusterId' | 'log' | 'records'>;

@@ -5,38 +5,38 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { QuorateOptions } from '../../../src/api/quorate/quorate-api.js';
-import type { Clock } from '../../../src/base/clock.js';
-import type { ErrorInfo } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import { type Client, createClient } from '../../../src/client/client.js';
-import { ClientCore, type ClientDeps } from '../../../src/client/core.js';
-import { type ConnectOptions, resolveOptions } from '../../../src/client/options.js';
+import type { QuorateOptions } from '../../../src/api/quorate/quorate-api.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import type { ErrorInfo } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore, type ClientDeps } from '../../../src/client/core.ts';
+import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
 import type {
   ClusterStatus,
   MemberStatus,
   ReplacedCluster,
   StreamRecord,
-} from '../../../src/proto/client/client-messages.js';
+} from '../../../src/proto/client/client-messages.ts';
 import type {
   OperatorRequest,
   OperatorResponse,
-} from '../../../src/proto/client/operator-methods.js';
-import type { Entry } from '../../../src/raft/types.js';
-import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/replica/api.js';
-import { LeaseManager } from '../../../src/replica/leases/lease-manager.js';
-import { RecordReader } from '../../../src/replica/reads/record-reader.js';
-import { StreamChanges } from '../../../src/replica/reads/stream-changes.js';
-import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import { Machine } from '../../../src/state/machine.js';
-import type { ClientDialer, ClientStream } from '../../../src/transport/transport.js';
-import { entry } from '../../unit/raft/lone-core.js';
-import { ApiFront } from '../api/api-front.js';
-import { testGate } from '../api/test-gate.js';
-import type { MemoryBackup } from './memory-backup.js';
-import { type MemoryStream, streamPair } from './memory-stream.js';
-import { memoryBase, WatchedServer } from './watched-server.js';
+} from '../../../src/proto/client/operator-methods.ts';
+import type { Entry } from '../../../src/raft/types.ts';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/replica/api.ts';
+import { LeaseManager } from '../../../src/replica/leases/lease-manager.ts';
+import { RecordReader } from '../../../src/replica/reads/record-reader.ts';
+import { StreamChanges } from '../../../src/replica/reads/stream-changes.ts';
+import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import { Machine } from '../../../src/state/machine.ts';
+import type { ClientDialer, ClientStream } from '../../../src/transport/transport.ts';
+import { entry } from '../../unit/raft/lone-core.ts';
+import { ApiFront } from '../api/api-front.ts';
+import { testGate } from '../api/test-gate.ts';
+import type { MemoryBackup } from './memory-backup.ts';
+import { type MemoryStream, streamPair } from './memory-stream.ts';
+import { memoryBase, WatchedServer } from './watched-server.ts';
 
 /** What becomes of a command. `lost`: neither done nor answered. `mute`: done, not answered. */
 export type Fate = 'done' | 'lost' | 'mute' | ErrorInfo;

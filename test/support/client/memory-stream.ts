@@ -2,8 +2,8 @@
  * A client's stream as two queues in memory, whose ends a test can fill up, break and count.
  */
 
-import type { Clock } from '../../../src/base/clock.js';
-import type { ClientStream } from '../../../src/transport/transport.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import type { ClientStream } from '../../../src/transport/transport.ts';
 
 /** One end of a stream in memory. */
 export class MemoryStream implements ClientStream {

@@ -2,11 +2,11 @@
  * A client that reaches only one server of a cluster in memory. Killing that server cuts it off.
  */
 
-import { type Client, createClient } from '../../../src/client/client.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { resolveOptions } from '../../../src/client/options.js';
-import type { ClientDialer } from '../../../src/transport/transport.js';
-import type { MemoryCluster } from './memory-cluster.js';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
+import type { ClientDialer } from '../../../src/transport/transport.ts';
+import type { MemoryCluster } from './memory-cluster.ts';
 
 export function pinnedClient(cluster: MemoryCluster, address: string, seed: number): Client {
   const dialer: ClientDialer = {

@@ -2,9 +2,9 @@
  * Operations of the machine in the words of callers, and back as the client reads them.
  */
 
-import { Operations, rangeOf } from '../../../src/api/quorate/methods/operations.js';
-import type { KeyRange } from '../../../src/base/data.js';
-import { takes } from '../../../src/client/arguments.js';
+import { Operations, rangeOf } from '../../../src/api/quorate/methods/operations.ts';
+import type { KeyRange } from '../../../src/base/data.ts';
+import { takes } from '../../../src/client/arguments.ts';
 import type {
   KeyAction,
   KeyCondition,
@@ -12,11 +12,11 @@ import type {
   RangeOpOptions,
   Transaction,
   ValueCondition,
-} from '../../../src/client/types/key-shapes.js';
-import { responseOf } from '../../../src/proto/client/api.js';
-import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.js';
-import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.js';
-import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
+} from '../../../src/client/types/key-shapes.ts';
+import { responseOf } from '../../../src/proto/client/api.ts';
+import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
+import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.ts';
+import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
 
 const operations = new Operations(Number.POSITIVE_INFINITY);
 

@@ -3,12 +3,12 @@
  * test holds it back: then it has one of its own, which is behind.
  */
 
-import type { Clock } from '../../../src/base/clock.js';
-import type { ErrorInfo } from '../../../src/base/errors.js';
-import type { Entry, LogBase } from '../../../src/raft/types.js';
-import { KeyWatches } from '../../../src/replica/watches/key-watches.js';
-import { decodeCommand } from '../../../src/state/commands/command-codec.js';
-import { Machine } from '../../../src/state/machine.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import type { ErrorInfo } from '../../../src/base/errors.ts';
+import type { Entry, LogBase } from '../../../src/raft/types.ts';
+import { KeyWatches } from '../../../src/replica/watches/key-watches.ts';
+import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { Machine } from '../../../src/state/machine.ts';
 
 /** What the log of the cluster begins from. */
 export const memoryBase: LogBase = {

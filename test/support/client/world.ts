@@ -3,9 +3,9 @@
  */
 
 import * as assert from 'uvu/assert';
-import { type ErrorCode, type ErrorInfo, QuorateError } from '../../../src/base/errors.js';
-import { FakeClock } from '../fake-clock.js';
-import { MemoryCluster } from './memory-cluster.js';
+import { type ErrorCode, type ErrorInfo, QuorateError } from '../../../src/base/errors.ts';
+import { FakeClock } from '../fake-clock.ts';
+import { MemoryCluster } from './memory-cluster.ts';
 
 /** Three servers. */
 export const three = ['a:1', 'b:1', 'c:1'];

@@ -3,23 +3,23 @@
  */
 
 import * as fc from 'fast-check';
-import { type ErrorCode, type ErrorInfo, errorTable } from '../../../src/base/errors.js';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
-import { leaderMethods } from '../../../src/proto/client/operator-methods.js';
-import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
-import type { Message } from '../../../src/raft/messages.js';
-import type { Configuration, Entry, LogBase, MemberInfo } from '../../../src/raft/types.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.js';
-import { mayShare, sharedWriteBytesMax } from '../../../src/state/commands/shared-entry.js';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../../../src/base/errors.ts';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import { leaderMethods } from '../../../src/proto/client/operator-methods.ts';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { Message } from '../../../src/raft/messages.ts';
+import type { Configuration, Entry, LogBase, MemberInfo } from '../../../src/raft/types.ts';
+import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.ts';
+import { mayShare, sharedWriteBytesMax } from '../../../src/state/commands/shared-entry.ts';
 import {
   clusterRelations,
   startupStates,
-} from '../../../src/transport/messages/discovery-answers.js';
-import type { ForwardMessage } from '../../../src/transport/messages/forward-codec.js';
-import type { Handshake } from '../../../src/transport/messages/handshake.js';
-import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
-import { authCommand, authReply } from './auth-arbitraries.js';
+} from '../../../src/transport/messages/discovery-answers.ts';
+import type { ForwardMessage } from '../../../src/transport/messages/forward-codec.ts';
+import type { Handshake } from '../../../src/transport/messages/handshake.ts';
+import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
+import { authCommand, authReply } from './auth-arbitraries.ts';
 import {
   addresses,
   bytes,
@@ -30,13 +30,13 @@ import {
   line,
   positive,
   withAdded,
-} from './basic-arbitraries.js';
-import { clusterCommand, clusterReply } from './cluster-arbitraries.js';
-import { groupCommand, groupReply } from './group-arbitraries.js';
-import { keyCommandOp, keyCommandResult, put, putResult } from './key-arbitraries.js';
-import { leaseCommand, leaseReply } from './lease-arbitraries.js';
-import { streamState } from './stream-arbitraries.js';
-import { znodeCommand, znodeReply } from './znode-arbitraries.js';
+} from './basic-arbitraries.ts';
+import { clusterCommand, clusterReply } from './cluster-arbitraries.ts';
+import { groupCommand, groupReply } from './group-arbitraries.ts';
+import { keyCommandOp, keyCommandResult, put, putResult } from './key-arbitraries.ts';
+import { leaseCommand, leaseReply } from './lease-arbitraries.ts';
+import { streamState } from './stream-arbitraries.ts';
+import { znodeCommand, znodeReply } from './znode-arbitraries.ts';
 
 const peer = fc.record({ peerId: label, addresses });
 

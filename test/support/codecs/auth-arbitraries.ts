@@ -3,16 +3,16 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
 import {
   type AuthChange,
   type AuthError,
   authErrorMessages,
   spaces,
-} from '../../../src/state/commands/auth-commands.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
-import { counter, line } from './basic-arbitraries.js';
+} from '../../../src/state/commands/auth-commands.ts';
+import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import { counter, line } from './basic-arbitraries.ts';
 
 const is = <const Word>(...words: Word[]) => fc.constantFrom(...words);
 const key = fc.uint8Array({ maxLength: 8 });

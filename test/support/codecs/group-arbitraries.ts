@@ -3,10 +3,10 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
-import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.js';
-import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
-import { counter, line, positive, withAdded } from './basic-arbitraries.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.ts';
+import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import { counter, line, positive, withAdded } from './basic-arbitraries.ts';
 
 const is = <const Word>(word: Word) => fc.constant(word);
 const names = { stream: line, group: line };

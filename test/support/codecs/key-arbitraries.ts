@@ -10,7 +10,7 @@ import type {
   RangeResult,
   SortTarget,
   TxnResult,
-} from '../../../src/base/data.js';
+} from '../../../src/base/data.ts';
 import type {
   AddOp,
   AppendConditions,
@@ -21,8 +21,8 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../src/state/commands/key-commands.js';
-import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.js';
+} from '../../../src/state/commands/key-commands.ts';
+import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.ts';
 
 /** One key, or a range of them. */
 const range: fc.Arbitrary<KeyRange> = fc.record({ key: bytes, end: fc.option(bytes) });

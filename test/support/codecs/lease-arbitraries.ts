@@ -3,10 +3,10 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
-import type { LeaseCommand, LeaseReply } from '../../../src/state/commands/lease-commands.js';
-import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
-import { counter, leaseId, positive } from './basic-arbitraries.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { LeaseCommand, LeaseReply } from '../../../src/state/commands/lease-commands.ts';
+import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import { counter, leaseId, positive } from './basic-arbitraries.ts';
 
 /** Often one behind the other, as leases are that one client holds. */
 const numbers = fc.oneof(

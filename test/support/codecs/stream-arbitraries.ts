@@ -3,9 +3,9 @@
  */
 
 import * as fc from 'fast-check';
-import type { StreamState } from '../../../src/base/data.js';
-import { streamViewsReported } from '../../../src/base/limits.js';
-import { counter, force, positive, withAdded } from './basic-arbitraries.js';
+import type { StreamState } from '../../../src/base/data.ts';
+import { streamViewsReported } from '../../../src/base/limits.ts';
+import { counter, force, positive, withAdded } from './basic-arbitraries.ts';
 
 const view = fc.record({ view: counter, firstSeq: counter, endSeq: fc.option(positive) });
 

@@ -3,16 +3,16 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
 import type {
   ZnodeCommand,
   ZnodeOp,
   ZnodeReply,
   ZnodeRequest,
-} from '../../../src/state/zookeeper/znode-commands.js';
-import type { ZnodeRow } from '../../../src/state/zookeeper/znode-rows.js';
-import { caller } from './auth-arbitraries.js';
-import { bytes, counter, leaseId, line } from './basic-arbitraries.js';
+} from '../../../src/state/zookeeper/znode-commands.ts';
+import type { ZnodeRow } from '../../../src/state/zookeeper/znode-rows.ts';
+import { caller } from './auth-arbitraries.ts';
+import { bytes, counter, leaseId, line } from './basic-arbitraries.ts';
 
 const is = <const T>(value: T): fc.Arbitrary<T> => fc.constant(value);
 const few = <T>(of: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(of, { maxLength: 3 });

@@ -8,12 +8,12 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import { connect } from '../../../src/client/connect.js';
-import type { ServerOptions } from '../../../src/server/embed.js';
-import type { Server } from '../../../src/server/server.js';
-import { within } from '../process/servers.js';
-import { createTestServer } from '../server/test-server.js';
+import type { Client } from '../../../src/client/client.ts';
+import { connect } from '../../../src/client/connect.ts';
+import type { ServerOptions } from '../../../src/server/embed.ts';
+import type { Server } from '../../../src/server/server.ts';
+import { within } from '../process/servers.ts';
+import { createTestServer } from '../server/test-server.ts';
 
 type Headers = Readonly<Record<string, string>>;
 

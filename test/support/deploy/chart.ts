@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
-import { findPrograms, tool } from '../../requirements.js';
+import { findPrograms, tool } from '../../requirements.ts';
 
 export const chartDirectory = 'docs/deploy/helm';
 

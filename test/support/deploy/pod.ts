@@ -6,10 +6,10 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { readConfig, type ServerConfig } from '../../../src/server/settings/config.js';
-import { settingName, settings } from '../../../src/server/settings/settings.js';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
-import { find, type Manifest } from './chart.js';
+import { readConfig, type ServerConfig } from '../../../src/server/settings/config.ts';
+import { settingName, settings } from '../../../src/server/settings/settings.ts';
+import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { find, type Manifest } from './chart.ts';
 
 type Texts = Readonly<Record<string, string>>;
 

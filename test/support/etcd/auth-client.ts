@@ -3,12 +3,12 @@
  */
 
 import * as assert from 'uvu/assert';
-import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.js';
-import * as clusterProto from '../../../src/proto/generated/etcdserverpb/cluster.js';
-import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.js';
-import type { MessageType } from '../../../src/proto/protobuf.js';
-import { type Answer, EtcdClient } from './etcd-client.js';
+import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.ts';
+import * as clusterProto from '../../../src/proto/generated/etcdserverpb/cluster.ts';
+import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
+import type { MessageType } from '../../../src/proto/protobuf.ts';
+import { type Answer, EtcdClient } from './etcd-client.ts';
 
 const { Empty, HeaderOnly } = kvProto;
 

@@ -12,15 +12,15 @@
  *    (`server/storage/quota.go`).
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { Rng } from '../../../src/base/rng.js';
-import * as clusterProto from '../../../src/proto/generated/etcdserverpb/cluster.js';
-import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.js';
-import * as electionProto from '../../../src/proto/generated/v3electionpb/election.js';
-import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.js';
-import type { MessageType } from '../../../src/proto/protobuf.js';
-import type { Answer, EtcdClient } from './etcd-client.js';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { Rng } from '../../../src/base/rng.ts';
+import * as clusterProto from '../../../src/proto/generated/etcdserverpb/cluster.ts';
+import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
+import * as electionProto from '../../../src/proto/generated/v3electionpb/election.ts';
+import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
+import type { MessageType } from '../../../src/proto/protobuf.ts';
+import type { Answer, EtcdClient } from './etcd-client.ts';
 
 /** One call. */
 export interface RandomCall {

@@ -5,9 +5,9 @@
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { succeeds, testWith, tool } from '../../requirements.js';
-import { freePort } from '../process/free-port.js';
-import { etcdProgram } from './etcd-programs.js';
+import { succeeds, testWith, tool } from '../../requirements.ts';
+import { freePort } from '../process/free-port.ts';
+import { etcdProgram } from './etcd-programs.ts';
 
 /** The server, and `etcdctl`. */
 export const etcd = tool(

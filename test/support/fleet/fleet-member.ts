@@ -4,8 +4,8 @@
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { ClusterStatus, MemberEvent, ServerOptions } from '../../../src/index.js';
-import { CalledProcess } from '../process/called-process.js';
+import type { ClusterStatus, MemberEvent, ServerOptions } from '../../../src/index.ts';
+import { CalledProcess } from '../process/called-process.ts';
 
 const program = fileURLToPath(new URL('member-main.mjs', import.meta.url));
 

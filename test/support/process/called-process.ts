@@ -5,7 +5,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { within } from './servers.js';
+import { within } from './servers.ts';
 
 /** What the child sends for a call. */
 export type Answer = { readonly id: number } & (

@@ -7,7 +7,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
-import { fatalLevel, type LogLine } from './servers.js';
+import { fatalLevel, type LogLine } from './servers.ts';
 
 const program = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
 

@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { type Requirement, succeeds } from '../../requirements.js';
+import { type Requirement, succeeds } from '../../requirements.ts';
 
 /** CONTRIBUTING.md says when to move it. */
 const pinnedCommit = '636dbe0aa027ea1d20d6eecf9f01e2c8c1a22235';

@@ -4,7 +4,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import * as assert from 'uvu/assert';
-import { within } from './servers.js';
+import { within } from './servers.ts';
 
 export class Running {
   readonly ended: Promise<number | null>;

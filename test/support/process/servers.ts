@@ -10,10 +10,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { Client } from '../../../src/client/client.js';
-import { connect } from '../../../src/client/connect.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { freePort } from './free-port.js';
+import type { Client } from '../../../src/client/client.ts';
+import { connect } from '../../../src/client/connect.ts';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { freePort } from './free-port.ts';
 
 const built = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
 

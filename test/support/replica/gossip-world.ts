@@ -4,15 +4,15 @@
  * for a run follows from its seed.
  */
 
-import type { Log, LogFields } from '../../../src/base/log.js';
-import { Rng } from '../../../src/base/rng.js';
-import { Gossip } from '../../../src/cluster/gossip/gossip.js';
-import { OtherClusters } from '../../../src/cluster/gossip/other-clusters.js';
-import type { Configuration } from '../../../src/raft/types.js';
-import { probeTopology } from '../../../src/replica/links/probe-topology.js';
-import { Scheduler } from '../../sim/env/scheduler.js';
-import { SimProcess } from '../../sim/env/sim-process.js';
-import { simSigner } from '../../sim/env/sim-signer.js';
+import type { Log, LogFields } from '../../../src/base/log.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { Gossip } from '../../../src/cluster/gossip/gossip.ts';
+import { OtherClusters } from '../../../src/cluster/gossip/other-clusters.ts';
+import type { Configuration } from '../../../src/raft/types.ts';
+import { probeTopology } from '../../../src/replica/links/probe-topology.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { SimProcess } from '../../sim/env/sim-process.ts';
+import { simSigner } from '../../sim/env/sim-signer.ts';
 
 /** A link on which nothing comes through is given up after so long, milliseconds. */
 const silenceMillis = 1500;

@@ -5,40 +5,40 @@
  * follower's disk.
  */
 
-import { gapHeadBytes, packPages, pageBytes } from '../../../src/base/encoding/packed-pages.js';
-import { Rng } from '../../../src/base/rng.js';
-import { StoreDamageError, ViewEndedError } from '../../../src/base/store.js';
-import type { Entry, Index, MemberId } from '../../../src/raft/types.js';
-import { Refs } from '../../../src/replica/consensus/driver.js';
+import { gapHeadBytes, packPages, pageBytes } from '../../../src/base/encoding/packed-pages.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { StoreDamageError, ViewEndedError } from '../../../src/base/store.ts';
+import type { Entry, Index, MemberId } from '../../../src/raft/types.ts';
+import { Refs } from '../../../src/replica/consensus/driver.ts';
 import type {
   TransferSources,
   WantedRecords,
-} from '../../../src/replica/snapshots/outgoing-snapshot.js';
-import type { StoreFile } from '../../../src/replica/snapshots/page-bytes.js';
+} from '../../../src/replica/snapshots/outgoing-snapshot.ts';
+import type { StoreFile } from '../../../src/replica/snapshots/page-bytes.ts';
 import {
   type Declined,
   SnapshotReceiver,
-} from '../../../src/replica/snapshots/snapshot-receiver.js';
-import { SnapshotSenders } from '../../../src/replica/snapshots/snapshot-senders.js';
-import type { EncodedState } from '../../../src/replica/snapshots/state-bytes.js';
-import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
-import type { DiskError, Done } from '../../../src/storage/disk/disk.js';
-import type { LogStore, RecordsDone } from '../../../src/storage/log/log-store.js';
+} from '../../../src/replica/snapshots/snapshot-receiver.ts';
+import { SnapshotSenders } from '../../../src/replica/snapshots/snapshot-senders.ts';
+import type { EncodedState } from '../../../src/replica/snapshots/state-bytes.ts';
+import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.ts';
+import type { DiskError, Done } from '../../../src/storage/disk/disk.ts';
+import type { LogStore, RecordsDone } from '../../../src/storage/log/log-store.ts';
 import {
   type IncomingSnapshot,
   pagesWriteBytesMax,
   type SnapshotOffer,
   type Spool,
-} from '../../../src/storage/snapshots/snapshot-store.js';
+} from '../../../src/storage/snapshots/snapshot-store.ts';
 import {
   decodeTransfer,
   encodeTransfer,
   type TransferMessage,
-} from '../../../src/transport/messages/transfer-codec.js';
-import { entry } from '../../unit/raft/lone-core.js';
-import { FakeClock } from '../fake-clock.js';
-import { base } from '../storage/wal-fixture.js';
-import { CollectedLog } from '../transport/transport-world.js';
+} from '../../../src/transport/messages/transfer-codec.ts';
+import { entry } from '../../unit/raft/lone-core.ts';
+import { FakeClock } from '../fake-clock.ts';
+import { base } from '../storage/wal-fixture.ts';
+import { CollectedLog } from '../transport/transport-world.ts';
 
 const clusterId = 'cluster-1';
 

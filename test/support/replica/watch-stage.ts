@@ -4,21 +4,21 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { KeyValue } from '../../../src/base/data.js';
-import type { ErrorInfo } from '../../../src/base/errors.js';
+import type { KeyValue } from '../../../src/base/data.ts';
+import type { ErrorInfo } from '../../../src/base/errors.ts';
 import {
   type WatchRequest,
   type WatchRow,
   watchedBytes,
-} from '../../../src/proto/client/client-messages.js';
-import type { ClientWatches, WatchListener } from '../../../src/replica/api.js';
-import { ReadHolds } from '../../../src/replica/reads/read-holds.js';
-import { KeyWatches } from '../../../src/replica/watches/key-watches.js';
-import type { WriteOp } from '../../../src/state/commands/key-commands.js';
-import { liveOf } from '../../../src/state/keys/key-index.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { FakeClock } from '../fake-clock.js';
-import { Bench, text } from '../state/fixtures.js';
+} from '../../../src/proto/client/client-messages.ts';
+import type { ClientWatches, WatchListener } from '../../../src/replica/api.ts';
+import { ReadHolds } from '../../../src/replica/reads/read-holds.ts';
+import { KeyWatches } from '../../../src/replica/watches/key-watches.ts';
+import type { WriteOp } from '../../../src/state/commands/key-commands.ts';
+import { liveOf } from '../../../src/state/keys/key-index.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { FakeClock } from '../fake-clock.ts';
+import { Bench, text } from '../state/fixtures.ts';
 
 /** A change as the tests compare it: what happened, and what was there before (null: nothing, or
  * not asked for). */

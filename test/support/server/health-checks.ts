@@ -2,8 +2,8 @@
  * Asks a server in every way in which load balancers and orchestrators do.
  */
 
-import * as health from '../../../src/proto/generated/grpc/health/v1/health.js';
-import { EtcdClient } from '../etcd/etcd-client.js';
+import * as health from '../../../src/proto/generated/grpc/health/v1/health.ts';
+import { EtcdClient } from '../etcd/etcd-client.ts';
 
 const paths = ['/ready', '/readyz', '/health', '/health?serializable=true', '/livez'];
 

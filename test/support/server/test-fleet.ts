@@ -5,9 +5,9 @@
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import type { MemberEvent, Server, ServerOptions } from '../../../src/index.js';
-import { eventually } from '../process/eventually.js';
-import { createTestServer } from './test-server.js';
+import type { MemberEvent, Server, ServerOptions } from '../../../src/index.ts';
+import { eventually } from '../process/eventually.ts';
+import { createTestServer } from './test-server.ts';
 
 export class TestFleet {
   readonly #directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-fleet-'));

@@ -2,10 +2,10 @@
  * A real server in the process of a test.
  */
 
-import { silentLog } from '../../../src/base/log.js';
-import { mebibyte } from '../../../src/base/text/units.js';
-import { createServer, type ServerOptions } from '../../../src/server/embed.js';
-import type { Server } from '../../../src/server/server.js';
+import { silentLog } from '../../../src/base/log.ts';
+import { mebibyte } from '../../../src/base/text/units.ts';
+import { createServer, type ServerOptions } from '../../../src/server/embed.ts';
+import type { Server } from '../../../src/server/server.ts';
 
 /** Like `createServer`, on any free port of loopback, without mDNS or a log, and with small
  * segments, however much a test writes. */

@@ -2,12 +2,12 @@
  * Small things that the machine's tests share.
  */
 
-import { PackedRows } from '../../../src/base/encoding/packed-rows.js';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
-import type { Configuration, LogBase, MemberId } from '../../../src/raft/types.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import { Machine } from '../../../src/state/machine.js';
-import { MachineRestoring } from '../../../src/state/restoring.js';
+import { PackedRows } from '../../../src/base/encoding/packed-rows.ts';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { Configuration, LogBase, MemberId } from '../../../src/raft/types.ts';
+import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import { Machine } from '../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../src/state/restoring.ts';
 
 /** A configuration of these voters and learners. */
 export function configurationOf(

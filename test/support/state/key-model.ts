@@ -4,9 +4,9 @@
  * code with the store, only the types of its words.
  */
 
-import type { KeyRange, KeyResult, KeyValue } from '../../../src/base/data.js';
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { Compare, KeyOp, PutOp, RangeOp } from '../../../src/state/commands/key-commands.js';
+import type { KeyRange, KeyResult, KeyValue } from '../../../src/base/data.ts';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { Compare, KeyOp, PutOp, RangeOp } from '../../../src/state/commands/key-commands.ts';
 
 /** A key as it stands. */
 export interface ModelPair {

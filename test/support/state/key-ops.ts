@@ -2,7 +2,7 @@
  * Operations on keys as the tests write them: short, with keys and values as text.
  */
 
-import type { KeyRange, KeyValue } from '../../../src/base/data.js';
+import type { KeyRange, KeyValue } from '../../../src/base/data.ts';
 import type {
   Compare,
   DeleteRangeOp,
@@ -10,9 +10,9 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../src/state/commands/key-commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { text } from './fixtures.js';
+} from '../../../src/state/commands/key-commands.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { text } from './fixtures.ts';
 
 /** `a`: one key. `a..c`: from a up to c, which is not in it. `a..`: from a to the last. */
 function rangeOf(words: string): KeyRange {

@@ -3,11 +3,11 @@
  * among them. The same seed gives the same operations.
  */
 
-import type { KeyRange, SortTarget } from '../../../src/base/data.js';
-import type { Rng } from '../../../src/base/rng.js';
-import { textBytes } from '../../../src/base/text/byte-text.js';
-import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
-import { text } from './fixtures.js';
+import type { KeyRange, SortTarget } from '../../../src/base/data.ts';
+import type { Rng } from '../../../src/base/rng.ts';
+import { textBytes } from '../../../src/base/text/byte-text.ts';
+import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import { text } from './fixtures.ts';
 
 const keys = ['a', 'aa', 'ab', 'b', 'b\u00ff', 'c', 'd', 'd\u0000', 'e'].map((key) =>
   textBytes(key),

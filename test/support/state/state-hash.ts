@@ -3,11 +3,11 @@
  * production, without its pauses.
  */
 
-import type { Clock } from '../../../src/base/clock.js';
-import { StateHashing } from '../../../src/replica/health/state-check.js';
-import { Machine } from '../../../src/state/machine.js';
-import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.js';
-import { base } from './fixtures.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import { StateHashing } from '../../../src/replica/health/state-check.ts';
+import { Machine } from '../../../src/state/machine.ts';
+import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import { base } from './fixtures.ts';
 
 // As it is before the simulator watches it: a comparison is no snapshot.
 const { freeze } = Machine.prototype;

@@ -2,11 +2,11 @@
  * What tests of the rows of streams share.
  */
 
-import type { Machine } from '../../../src/state/machine.js';
-import { Rows } from '../../../src/state/rows/rows.js';
-import type { StreamRowsAt } from '../../../src/state/streams/chunked-list.js';
-import { StreamTable } from '../../../src/state/streams/stream-table.js';
-import { storedKeys } from './fixtures.js';
+import type { Machine } from '../../../src/state/machine.ts';
+import { Rows } from '../../../src/state/rows/rows.ts';
+import type { StreamRowsAt } from '../../../src/state/streams/chunked-list.ts';
+import { StreamTable } from '../../../src/state/streams/stream-table.ts';
+import { storedKeys } from './fixtures.ts';
 
 /** An empty table, for an index on its own. */
 export function emptyRows(): StreamRowsAt {

@@ -2,12 +2,12 @@
  * Every way in which a client can make the cluster keep bytes, and how an operator frees them.
  */
 
-import type { UntaggedCommand } from '../../../src/state/commands/built-commands.js';
-import type { Command, StreamChange } from '../../../src/state/commands/commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import type { ZnodeRequest } from '../../../src/state/zookeeper/znode-commands.js';
-import { text } from './fixtures.js';
-import { put, remove, txn } from './key-ops.js';
+import type { UntaggedCommand } from '../../../src/state/commands/built-commands.ts';
+import type { Command, StreamChange } from '../../../src/state/commands/commands.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import type { ZnodeRequest } from '../../../src/state/zookeeper/znode-commands.ts';
+import { text } from './fixtures.ts';
+import { put, remove, txn } from './key-ops.ts';
 
 /** One way. Its commands are sent by the user `caller`, if there are users. */
 export interface Way {

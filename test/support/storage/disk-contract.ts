@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Disk, DiskError, DiskFile, OpenOptions } from '../../../src/storage/disk/disk.js';
+import type { Disk, DiskError, DiskFile, OpenOptions } from '../../../src/storage/disk/disk.ts';
 
 const readOnly: OpenOptions = { create: false, write: false, dataSync: false };
 const writing: OpenOptions = { create: false, write: true, dataSync: false };

@@ -2,8 +2,8 @@
  * A store in memory for the tests that let each read fail in turn.
  */
 
-import { StoreDamageError, type StoreView } from '../../../src/base/store.js';
-import { MemoryStore } from '../../sim/env/memory-store.js';
+import { StoreDamageError, type StoreView } from '../../../src/base/store.ts';
+import { MemoryStore } from '../../sim/env/memory-store.ts';
 
 /** A store that finds damage after some reads. */
 export class FailingStore extends MemoryStore {

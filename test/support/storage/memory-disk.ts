@@ -11,8 +11,8 @@ import type {
   DiskFile,
   Done,
   OpenOptions,
-} from '../../../src/storage/disk/disk.js';
-import { Content, type Fate } from '../../sim/env/disk-contents.js';
+} from '../../../src/storage/disk/disk.ts';
+import { Content, type Fate } from '../../sim/env/disk-contents.ts';
 
 export type { Fate };
 

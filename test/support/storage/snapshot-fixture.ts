@@ -3,12 +3,12 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { LogBase } from '../../../src/raft/types.js';
-import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
-import type { DiskError } from '../../../src/storage/disk/disk.js';
-import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
-import type { MemoryDisk } from './memory-disk.js';
-import { base, checksum, EventLog } from './wal-fixture.js';
+import type { LogBase } from '../../../src/raft/types.ts';
+import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.ts';
+import type { DiskError } from '../../../src/storage/disk/disk.ts';
+import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.ts';
+import type { MemoryDisk } from './memory-disk.ts';
+import { base, checksum, EventLog } from './wal-fixture.ts';
 
 /** SHA-256 by the system's library. */
 export const newHash = (): ReturnType<typeof createHash> => createHash('sha256');

@@ -3,7 +3,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { MemoryDisk } from './memory-disk.js';
+import type { MemoryDisk } from './memory-disk.ts';
 
 /** Lets the disk work until nothing happens. Rejects if `work` does.
  * @param turn runs what waits for the end of a turn, and returns how much that was

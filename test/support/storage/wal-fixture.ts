@@ -4,14 +4,14 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Log, LogFields } from '../../../src/base/log.js';
-import type { Entry, LogBase } from '../../../src/raft/types.js';
-import type { DiskError } from '../../../src/storage/disk/disk.js';
-import type { LogStore } from '../../../src/storage/log/log-store.js';
-import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
-import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
-import { FakeClock } from '../fake-clock.js';
-import type { MemoryDisk } from './memory-disk.js';
+import type { Log, LogFields } from '../../../src/base/log.ts';
+import type { Entry, LogBase } from '../../../src/raft/types.ts';
+import type { DiskError } from '../../../src/storage/disk/disk.ts';
+import type { LogStore } from '../../../src/storage/log/log-store.ts';
+import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
+import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.ts';
+import { FakeClock } from '../fake-clock.ts';
+import type { MemoryDisk } from './memory-disk.ts';
 
 /** CRC-32 by zlib. */
 export const checksum = (bytes: Uint8Array, seed: number): number => crc32(bytes, seed);

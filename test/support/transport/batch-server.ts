@@ -3,8 +3,8 @@
  */
 
 import type { Socket } from 'node:net';
-import { MessageSplitter, prefixOf } from '../../../src/proto/grpc/message-splitter.js';
-import type { ClientStream } from '../../../src/transport/transport.js';
+import { MessageSplitter, prefixOf } from '../../../src/proto/grpc/message-splitter.ts';
+import type { ClientStream } from '../../../src/transport/transport.ts';
 
 /** The next message from such a server to a client, as text. */
 export function nextText(client: ClientStream): Promise<string> {

@@ -3,8 +3,8 @@
  * suite, and how two peers are linked.
  */
 
-import type { Transport } from '../../../src/transport/transport.js';
-import { bytes, Owner, within } from './transport-world.js';
+import type { Transport } from '../../../src/transport/transport.ts';
+import { bytes, Owner, within } from './transport-world.ts';
 
 /** A server of the suite. */
 export interface Peer {

@@ -4,8 +4,8 @@
 
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { down, flood, type InWorld, linked, start } from './contract-world.js';
-import { bytes, text, within } from './transport-world.js';
+import { down, flood, type InWorld, linked, start } from './contract-world.ts';
+import { bytes, text, within } from './transport-world.ts';
 
 /** Frames between servers: order, limits, overflow. */
 export function frameTests(test: Test, inWorld: InWorld): void {

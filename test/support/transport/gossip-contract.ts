@@ -12,8 +12,8 @@ import {
   linked,
   type Peer,
   start,
-} from './contract-world.js';
-import { bytes, Owner, within } from './transport-world.js';
+} from './contract-world.ts';
+import { bytes, Owner, within } from './transport-world.ts';
 
 /** More than any implementation lets wait on the channel. */
 const floodFrames = 3 * 1024;

@@ -12,12 +12,12 @@ import { yamux } from '@libp2p/yamux';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import * as assert from 'uvu/assert';
-import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.js';
-import type { TransportOptions } from '../../../src/transport/libp2p/transport-options.js';
-import { encodeHandshake } from '../../../src/transport/messages/handshake-codec.js';
-import { signal } from './frames.js';
-import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.js';
+import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.ts';
+import type { TransportOptions } from '../../../src/transport/libp2p/transport-options.ts';
+import { encodeHandshake } from '../../../src/transport/messages/handshake-codec.ts';
+import { signal } from './frames.ts';
+import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.ts';
 
 /** What nobody caught: libp2p throws in microtasks and drops promises. */
 const uncaught: unknown[] = [];

@@ -16,10 +16,10 @@ import {
   rejection,
   start,
   up,
-} from './contract-world.js';
-import { frameTests } from './frames-contract.js';
-import { gossipTests } from './gossip-contract.js';
-import { bytes, Owner, within } from './transport-world.js';
+} from './contract-world.ts';
+import { frameTests } from './frames-contract.ts';
+import { gossipTests } from './gossip-contract.ts';
+import { bytes, Owner, within } from './transport-world.ts';
 
 /** Puts the suite on `test`. */
 export function transportContract(test: Test, inWorld: InWorld): void {

@@ -4,8 +4,8 @@
  */
 
 import type { Socket } from 'node:net';
-import type { Clock } from '../../../src/base/clock.js';
-import type { Log, LogFields } from '../../../src/base/log.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import type { Log, LogFields } from '../../../src/base/log.ts';
 import type {
   Channel,
   ClientStream,
@@ -13,8 +13,8 @@ import type {
   Handshake,
   PeerId,
   TransportHandlers,
-} from '../../../src/transport/transport.js';
-import { serveBatch } from './batch-server.js';
+} from '../../../src/transport/transport.ts';
+import { serveBatch } from './batch-server.ts';
 
 /** The clock of this process. */
 export const realClock: Clock = {

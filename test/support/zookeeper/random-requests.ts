@@ -4,8 +4,8 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Rng } from '../../../src/base/rng.js';
-import { type Acl, openAcl, type Request } from './zk-codec.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import { type Acl, openAcl, type Request } from './zk-codec.ts';
 
 /** The `user:hash` for a `user:password`. */
 export function digestOf(login: string): string {

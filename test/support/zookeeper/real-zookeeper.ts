@@ -7,9 +7,9 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { findPrograms, testWith, tool } from '../../requirements.js';
-import { freePort } from '../process/free-port.js';
-import { askWord } from './zk-client.js';
+import { findPrograms, testWith, tool } from '../../requirements.ts';
+import { freePort } from '../process/free-port.ts';
+import { askWord } from './zk-client.ts';
 
 /** Debian's ZooKeeper, with its client. */
 export const zooKeeperJar = '/usr/share/java/zookeeper.jar';

@@ -4,7 +4,7 @@
  */
 
 import { createConnection } from 'node:net';
-import { hostOf, portOf } from '../../../src/base/encoding/addresses.js';
+import { hostOf, portOf } from '../../../src/base/encoding/addresses.ts';
 import {
   encodeRequest,
   FrameReader,
@@ -13,7 +13,7 @@ import {
   type Request,
   type Result,
   sized,
-} from './zk-codec.js';
+} from './zk-codec.ts';
 
 /** What a client sends first. */
 export interface Hello {

@@ -5,24 +5,24 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { EventEmitter } from 'node:events';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
-import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.js';
-import type { ZooKeeperSettings } from '../../../src/api/zookeeper/zookeeper-ports.js';
-import type { ErrorInfo } from '../../../src/base/errors.js';
-import type { Log } from '../../../src/base/log.js';
-import { Meters } from '../../../src/base/metrics/meters.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
-import { decodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import { Machine } from '../../../src/state/machine.js';
-import { MachineRestoring } from '../../../src/state/restoring.js';
-import { testGate } from '../../support/api/test-gate.js';
-import { FakeClock } from '../../support/fake-clock.js';
-import { base } from '../../support/state/fixtures.js';
-import { timeCheckpoint } from '../../support/state/time-checkpoint.js';
-import { digestOf } from '../../support/zookeeper/random-requests.js';
-import { type Answer, type Hello, ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.ts';
+import type { ZooKeeperSettings } from '../../../src/api/zookeeper/zookeeper-ports.ts';
+import type { ErrorInfo } from '../../../src/base/errors.ts';
+import type { Log } from '../../../src/base/log.ts';
+import { Meters } from '../../../src/base/metrics/meters.ts';
+import type { ReplicaApi } from '../../../src/replica/api.ts';
+import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import { Machine } from '../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../src/state/restoring.ts';
+import { testGate } from '../../support/api/test-gate.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { base } from '../../support/state/fixtures.ts';
+import { timeCheckpoint } from '../../support/state/time-checkpoint.ts';
+import { digestOf } from '../../support/zookeeper/random-requests.ts';
+import { type Answer, type Hello, ZkClient } from '../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../support/zookeeper/zk-codec.ts';
 
 /** One end of a connection. What is written arrives at the end of the turn. */
 export class MemorySocket extends EventEmitter {

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { call } from '../../support/api/batch-line.js';
-import { goAwayOf, Talker } from '../../support/api/talker.js';
-import { three } from '../../support/client/world.js';
+import { call } from '../../support/api/batch-line.ts';
+import { goAwayOf, Talker } from '../../support/api/talker.ts';
+import { three } from '../../support/client/world.ts';
 
 const reader = call(1, 'follow', { fromSeq: 1 });
 

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
-import { Reader } from '../../../src/api/admission/read-turns.js';
-import { GrpcCalls, type GrpcOptions } from '../../../src/api/grpc/grpc-calls.js';
-import type { Headers, Http2Stream } from '../../../src/proto/grpc/http2-stream.js';
-import { prefixOf } from '../../../src/proto/grpc/message-splitter.js';
-import { rootClient } from '../../support/api/api-front.js';
-import { type BatchCall, call } from '../../support/api/batch-line.js';
-import { Talker } from '../../support/api/talker.js';
-import { FrontStage } from './front-stage.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import { Reader } from '../../../src/api/admission/read-turns.ts';
+import { GrpcCalls, type GrpcOptions } from '../../../src/api/grpc/grpc-calls.ts';
+import type { Headers, Http2Stream } from '../../../src/proto/grpc/http2-stream.ts';
+import { prefixOf } from '../../../src/proto/grpc/message-splitter.ts';
+import { rootClient } from '../../support/api/api-front.ts';
+import { type BatchCall, call } from '../../support/api/batch-line.ts';
+import { Talker } from '../../support/api/talker.ts';
+import { FrontStage } from './front-stage.ts';
 
 const key = Buffer.from('k');
 

@@ -16,8 +16,8 @@ import {
   take,
   text,
   wholeFrom,
-} from '../../../src/base/arguments.js';
-import { QuorateError } from '../../../src/base/errors.js';
+} from '../../../src/base/arguments.ts';
+import { QuorateError } from '../../../src/base/errors.ts';
 
 interface Options {
   readonly limit?: number | undefined;

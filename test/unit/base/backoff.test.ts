@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Backoff, withJitter } from '../../../src/base/backoff.js';
-import { Rng } from '../../../src/base/rng.js';
+import { Backoff, withJitter } from '../../../src/base/backoff.ts';
+import { Rng } from '../../../src/base/rng.ts';
 
 const backoff = new Backoff(100, 500);
 

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { errorTable } from '../../../src/base/errors.js';
+import { errorTable } from '../../../src/base/errors.ts';
 
 test('docs/reference/client.md explains every code of the table, with its way to go on', () => {
   const page = readFileSync('docs/reference/client.md', 'utf8');

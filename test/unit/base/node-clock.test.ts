@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { backgroundClock, nodeClock } from '../../../src/base/node-clock.js';
+import { backgroundClock, nodeClock } from '../../../src/base/node-clock.ts';
 
 const dayMillis = 24 * 60 * 60 * 1000;
 const { setTimeout: realSetTimeout, clearTimeout: realClearTimeout } = globalThis;

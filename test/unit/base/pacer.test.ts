@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
-import type { Clock } from '../../../src/base/clock.js';
-import { Pacer } from '../../../src/base/pacer.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { Pacer } from '../../../src/base/pacer.ts';
 
 for (const isChained of [false, true]) {
   const how = isChained ? 'begin each other' : 'arrive together';

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ProgressLog } from '../../../src/base/progress-log.js';
-import { FakeClock } from '../../support/fake-clock.js';
-import { EventLog } from '../../support/storage/wal-fixture.js';
+import { ProgressLog } from '../../../src/base/progress-log.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { EventLog } from '../../support/storage/wal-fixture.ts';
 
 test('work that takes long is told every two seconds, and other work not at all', () => {
   const clock = new FakeClock();

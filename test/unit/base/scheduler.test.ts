@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Clock } from '../../../src/base/clock.js';
-import { silentLog } from '../../../src/base/log.js';
-import { Lane, type Priority, turnMillis } from '../../../src/base/scheduler.js';
-import { guardedClock } from '../../../src/replica/checkpoints/guarded-store.js';
-import { ClusterClock } from '../../../src/replica/leases/cluster-clock.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { Lane, type Priority, turnMillis } from '../../../src/base/scheduler.ts';
+import { guardedClock } from '../../../src/replica/checkpoints/guarded-store.ts';
+import { ClusterClock } from '../../../src/replica/leases/cluster-clock.ts';
 
 const stepMillis = 0.125;
 

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Semaphore } from '../../../src/base/semaphore.js';
+import { Semaphore } from '../../../src/base/semaphore.ts';
 
 test('tasks get their permits in order, and one that has left gets none', () => {
   const semaphore = new Semaphore(2);

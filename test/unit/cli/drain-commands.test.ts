@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { exitCodes } from '../../../src/cli/common/error-text.js';
-import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.js';
+import { exitCodes } from '../../../src/cli/common/error-text.ts';
+import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 
 /** The exit code of a command line, and then its lines. */
 async function outcomeOf(stage: CommandStage, line: string): Promise<readonly unknown[]> {

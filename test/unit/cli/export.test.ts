@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { recordBytesMaxDefault } from '../../../src/base/limits.js';
-import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.js';
+import { recordBytesMaxDefault } from '../../../src/base/limits.ts';
+import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 
 const directory = fs.mkdtempSync(join(tmpdir(), 'quorate-export-'));
 test.after(async () => {

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { closeStages } from '../../support/cli/command-stage.js';
-import { ShellStage } from '../../support/cli/shell-stage.js';
+import { closeStages } from '../../support/cli/command-stage.ts';
+import { ShellStage } from '../../support/cli/shell-stage.ts';
 
 test.after(closeStages);
 

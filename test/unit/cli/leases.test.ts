@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readLeaseId } from '../../../src/cli/common/arguments.js';
-import { keepalivePauseMillis } from '../../../src/cli/locks/lease-commands.js';
-import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
+import { readLeaseId } from '../../../src/cli/common/arguments.ts';
+import { keepalivePauseMillis } from '../../../src/cli/locks/lease-commands.ts';
+import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';
 
 test.after(closeStages);
 

@@ -17,10 +17,10 @@ import { delimiter, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { unlessThrown } from '../../../src/base/errors.js';
-import { heldFence } from '../../../src/cli/common/arguments.js';
-import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.js';
-import { eventually } from '../../support/process/eventually.js';
+import { unlessThrown } from '../../../src/base/errors.ts';
+import { heldFence } from '../../../src/cli/common/arguments.ts';
+import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
+import { eventually } from '../../support/process/eventually.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-locks-'));
 test.after(() => rmSync(directory, { recursive: true, force: true }));

@@ -5,10 +5,10 @@
 import { spawnSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { print, warn } from '../../../src/cli/common/context.js';
-import { describeError } from '../../../src/cli/common/error-text.js';
-import { table } from '../../../src/cli/text/table.js';
-import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
+import { print, warn } from '../../../src/cli/common/context.ts';
+import { describeError } from '../../../src/cli/common/error-text.ts';
+import { table } from '../../../src/cli/text/table.ts';
+import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';
 
 test.after(closeStages);
 

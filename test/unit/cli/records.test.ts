@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import type { CommandContext } from '../../../src/cli/common/context.js';
-import { appendLines } from '../../../src/cli/streams/append.js';
-import type { Client } from '../../../src/client/client.js';
-import { contextWith, runWith } from '../../support/cli/command-stage.js';
-import { MemoryCluster } from '../../support/client/memory-cluster.js';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import type { CommandContext } from '../../../src/cli/common/context.ts';
+import { appendLines } from '../../../src/cli/streams/append.ts';
+import type { Client } from '../../../src/client/client.ts';
+import { contextWith, runWith } from '../../support/cli/command-stage.ts';
+import { MemoryCluster } from '../../support/client/memory-cluster.ts';
 
 /** Runs `command` on a fresh cluster; gives what it printed and what it threw. */
 async function run(

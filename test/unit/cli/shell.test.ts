@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { splitLine } from '../../../src/cli/shell/shell-commands.js';
-import { closeStages } from '../../support/cli/command-stage.js';
-import { ShellStage } from '../../support/cli/shell-stage.js';
+import { splitLine } from '../../../src/cli/shell/shell-commands.ts';
+import { closeStages } from '../../support/cli/command-stage.ts';
+import { ShellStage } from '../../support/cli/shell-stage.ts';
 
 test.after(closeStages);
 

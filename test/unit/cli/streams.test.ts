@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readAge, readSince } from '../../../src/cli/common/arguments.js';
-import { appendLines } from '../../../src/cli/streams/append.js';
-import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
+import { readAge, readSince } from '../../../src/cli/common/arguments.ts';
+import { appendLines } from '../../../src/cli/streams/append.ts';
+import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';
 
 test.after(closeStages);
 

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
+import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';
 
 test.after(closeStages);
 

@@ -10,17 +10,17 @@ import {
   type ErrorCode,
   errorTable,
   QuorateError,
-} from '../../../src/base/errors.js';
-import { printable } from '../../../src/base/text/one-line.js';
+} from '../../../src/base/errors.ts';
+import { printable } from '../../../src/base/text/one-line.ts';
 import {
   readCount,
   readDuration,
   readTargets,
   readWhole,
-} from '../../../src/cli/common/arguments.js';
-import { describeError, exitCodeOf, UsageError } from '../../../src/cli/common/error-text.js';
-import { buildProgram } from '../../../src/cli/program.js';
-import { jsonBytes } from '../../../src/cli/text/printable.js';
+} from '../../../src/cli/common/arguments.ts';
+import { describeError, exitCodeOf, UsageError } from '../../../src/cli/common/error-text.ts';
+import { buildProgram } from '../../../src/cli/program.ts';
+import { jsonBytes } from '../../../src/cli/text/printable.ts';
 
 test('durations', () => {
   const rows: readonly (readonly [string, number])[] = [

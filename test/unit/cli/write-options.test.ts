@@ -6,9 +6,9 @@
 import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { appendLines } from '../../../src/cli/streams/append.js';
-import { closeStages } from '../../support/cli/command-stage.js';
-import { ShellStage } from '../../support/cli/shell-stage.js';
+import { appendLines } from '../../../src/cli/streams/append.ts';
+import { closeStages } from '../../support/cli/command-stage.ts';
+import { ShellStage } from '../../support/cli/shell-stage.ts';
 
 test.after(closeStages);
 

@@ -7,18 +7,18 @@
 import { runInNewContext } from 'node:vm';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../src/base/errors.js';
-import { leadershipTakes, takes } from '../../../src/client/arguments.js';
-import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.js';
-import { FleetCalls } from '../../../src/client/calls/fleet-calls.js';
-import { GroupCalls } from '../../../src/client/calls/group-calls.js';
-import { KeyCalls } from '../../../src/client/calls/key-calls.js';
-import type { Lease } from '../../../src/client/calls/lease.js';
-import { LeaseCalls } from '../../../src/client/calls/lease-calls.js';
-import { Leadership, LockCalls } from '../../../src/client/calls/lock-calls.js';
-import { OperatorCalls } from '../../../src/client/calls/operator-calls.js';
-import { StreamCalls } from '../../../src/client/calls/stream-calls.js';
-import { world } from '../../support/client/world.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import { leadershipTakes, takes } from '../../../src/client/arguments.ts';
+import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.ts';
+import { FleetCalls } from '../../../src/client/calls/fleet-calls.ts';
+import { GroupCalls } from '../../../src/client/calls/group-calls.ts';
+import { KeyCalls } from '../../../src/client/calls/key-calls.ts';
+import type { Lease } from '../../../src/client/calls/lease.ts';
+import { LeaseCalls } from '../../../src/client/calls/lease-calls.ts';
+import { Leadership, LockCalls } from '../../../src/client/calls/lock-calls.ts';
+import { OperatorCalls } from '../../../src/client/calls/operator-calls.ts';
+import { StreamCalls } from '../../../src/client/calls/stream-calls.ts';
+import { world } from '../../support/client/world.ts';
 import {
   type Call,
   calls,
@@ -27,7 +27,7 @@ import {
   neverRight,
   places,
   sometimesRight,
-} from './wrong-arguments.js';
+} from './wrong-arguments.ts';
 
 /** What a call comes to before any time passes: an error, or undefined. */
 async function outcomeOf(call: () => unknown): Promise<unknown> {

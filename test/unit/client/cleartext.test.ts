@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
-import type { ConnectOptions } from '../../../src/client/options.js';
-import type { ClientStream } from '../../../src/transport/transport.js';
-import { errorOf } from '../../support/client/world.js';
+import { connect } from '../../../src/client/connect.ts';
+import type { ConnectOptions } from '../../../src/client/options.ts';
+import type { ClientStream } from '../../../src/transport/transport.ts';
+import { errorOf } from '../../support/client/world.ts';
 
 /** Whether `connect` uses a stream whose server is on another machine, and has proved nothing. */
 async function usesExposedStream(options: ConnectOptions): Promise<boolean> {

@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorCode } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import { connectWith } from '../../../src/client/connect.js';
-import { resolveOptions } from '../../../src/client/options.js';
-import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.js';
-import { error as errorInfo, errorOf, three, world } from '../../support/client/world.js';
+import type { ErrorCode } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { connectWith } from '../../../src/client/connect.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
+import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { error as errorInfo, errorOf, three, world } from '../../support/client/world.ts';
 
 /** The fate of the first `count` appends, `done` for the rest. */
 function firstAppends(count: number, fate: Fate): MemoryCluster['fate'] {

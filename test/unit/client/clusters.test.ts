@@ -6,17 +6,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorCode, QuorateError } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import { type Client, createClient } from '../../../src/client/client.js';
-import { connectWith } from '../../../src/client/connect.js';
-import { ClientCore } from '../../../src/client/core.js';
-import { type ConnectOptions, resolveOptions } from '../../../src/client/options.js';
-import type { ClientDialer, ClientStream } from '../../../src/transport/transport.js';
-import { MemoryBackup } from '../../support/client/memory-backup.js';
-import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { errorOf } from '../../support/client/world.js';
-import { FakeClock } from '../../support/fake-clock.js';
+import type { ErrorCode, QuorateError } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { connectWith } from '../../../src/client/connect.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
+import type { ClientDialer, ClientStream } from '../../../src/transport/transport.ts';
+import { MemoryBackup } from '../../support/client/memory-backup.ts';
+import { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { errorOf } from '../../support/client/world.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
 const idA = 'a'.repeat(64);
 const idB = 'b'.repeat(64);

@@ -6,11 +6,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import type { Client } from '../../../src/client/client.js';
-import type { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { error, errorOf, world } from '../../support/client/world.js';
-import type { FakeClock } from '../../support/fake-clock.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { error, errorOf, world } from '../../support/client/world.ts';
+import type { FakeClock } from '../../support/fake-clock.ts';
 
 const habits = { preferLeader: true, inOrder: false };
 /** From the loss of a leader to the next one. */

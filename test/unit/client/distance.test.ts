@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { world } from '../../support/client/world.js';
+import { world } from '../../support/client/world.ts';
 
 const megabyte = new Uint8Array(1_000_000);
 

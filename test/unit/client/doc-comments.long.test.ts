@@ -37,7 +37,7 @@ function publicCalls(): readonly ts.Symbol[] {
 function errorsIn(examples: readonly string[]): readonly string[] {
   const path = resolve('src/examples.ts');
   const text = [
-    "import { asJson, asText, type Client, connect, createServer } from './index.js';",
+    "import { asJson, asText, type Client, connect, createServer } from './index.ts';",
     'declare const client: Client;',
     ...examples.map((example) => `{\n${example}\n}`),
   ].join('\n');

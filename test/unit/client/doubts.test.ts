@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { error, errorOf, world } from '../../support/client/world.js';
+import { error, errorOf, world } from '../../support/client/world.ts';
 
 /** A client whose put of `a` has timed out, and is still lost each time it is sent. */
 async function inDoubt() {

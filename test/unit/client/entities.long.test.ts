@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import type { PrefixRecord, ReadOptions } from '../../../src/client/types/calls.js';
-import type { KeyAction } from '../../../src/client/types/key-shapes.js';
-import type { StreamRecord } from '../../../src/proto/client/client-messages.js';
-import { errorOf, three, world } from '../../support/client/world.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { PrefixRecord, ReadOptions } from '../../../src/client/types/calls.ts';
+import type { KeyAction } from '../../../src/client/types/key-shapes.ts';
+import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
+import { errorOf, three, world } from '../../support/client/world.ts';
 
 const text = ({ data }: StreamRecord): string => Buffer.from(data).toString();
 

@@ -9,10 +9,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import type { Reply } from '../../../src/state/commands/commands.js';
-import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { FakeClock } from '../../support/fake-clock.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { Reply } from '../../../src/state/commands/commands.ts';
+import { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
 const requests = Number(process.env['REQUESTS'] ?? 10_000);
 

@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorCode } from '../../../src/base/errors.js';
-import type { Client } from '../../../src/client/client.js';
-import { connect, connectWith } from '../../../src/client/connect.js';
-import { type ConnectOptions, resolveOptions } from '../../../src/client/options.js';
-import { errorOf, three, world } from '../../support/client/world.js';
+import type { ErrorCode } from '../../../src/base/errors.ts';
+import type { Client } from '../../../src/client/client.ts';
+import { connect, connectWith } from '../../../src/client/connect.ts';
+import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
+import { errorOf, three, world } from '../../support/client/world.ts';
 
 /** What a program without types may pass for anything. */
 function any<T>(value: unknown): T {

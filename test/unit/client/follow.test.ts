@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { errorOf, world } from '../../support/client/world.js';
-import { FakeClock } from '../../support/fake-clock.js';
+import { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { errorOf, world } from '../../support/client/world.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
 test('a follow gives what is there and what comes, across a lost server, each once', async () => {
   const { clock, cluster } = world();

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { errorOf, three, world } from '../../support/client/world.js';
+import { errorOf, three, world } from '../../support/client/world.ts';
 
 /** A world in which some servers are full. */
 function full(count: number): ReturnType<typeof world> {

@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.js';
-import type { ReadOptions } from '../../../src/client/types/calls.js';
-import type { ConsumeOptions, DeadLetter, Job } from '../../../src/client/types/group-shapes.js';
-import { errorOf, world } from '../../support/client/world.js';
-import { storedSections } from '../../support/state/stream-rows.js';
+import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.ts';
+import type { ReadOptions } from '../../../src/client/types/calls.ts';
+import type { ConsumeOptions, DeadLetter, Job } from '../../../src/client/types/group-shapes.ts';
+import { errorOf, world } from '../../support/client/world.ts';
+import { storedSections } from '../../support/state/stream-rows.ts';
 
 const stream = 'jobs';
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();

@@ -5,8 +5,8 @@
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../src/base/errors.js';
-import { error, world } from '../../support/client/world.js';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import { error, world } from '../../support/client/world.ts';
 
 /** Waits as Node's functions do, which reject with an AbortError. */
 const untilAborted = (signal: AbortSignal) => once(new EventTarget(), 'never', { signal });

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import { errorOf, world } from '../../support/client/world.js';
+import type { Client } from '../../../src/client/client.ts';
+import { errorOf, world } from '../../support/client/world.ts';
 
 function started() {
   const { clock, cluster } = world();

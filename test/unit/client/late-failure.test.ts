@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Consumer, type ConsumerSettings } from '../../../src/client/calls/consumer.js';
-import type { Lease } from '../../../src/client/calls/lease.js';
-import { LoneRuns } from '../../../src/client/calls/lone-runs.js';
-import { Refusals } from '../../../src/client/support/refusals.js';
-import type { JobHandler } from '../../../src/client/types/group-shapes.js';
-import { FakeClock } from '../../support/fake-clock.js';
+import { Consumer, type ConsumerSettings } from '../../../src/client/calls/consumer.ts';
+import type { Lease } from '../../../src/client/calls/lease.ts';
+import { LoneRuns } from '../../../src/client/calls/lone-runs.ts';
+import { Refusals } from '../../../src/client/support/refusals.ts';
+import type { JobHandler } from '../../../src/client/types/group-shapes.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
 /** A consumer that gets record 7 once, and has 100 ms for it. Its transactions stay open. */
 function consumerOf(handler: JobHandler, deliveriesMax: number) {

@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../src/base/errors.js';
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { error, errorOf, three, world } from '../../support/client/world.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { error, errorOf, three, world } from '../../support/client/world.ts';
 
 const keepalives = ({ applied }: MemoryCluster): readonly (readonly LeaseId[])[] =>
   applied.flatMap((command) => (command.op === 'renewLeases' ? [command.leases] : []));

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../src/base/errors.js';
-import type { Leader } from '../../../src/client/types/calls.js';
-import { error, errorOf, three, world } from '../../support/client/world.js';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import type { Leader } from '../../../src/client/types/calls.ts';
+import { error, errorOf, three, world } from '../../support/client/world.ts';
 
 const nameOf = ({ value }: Leader): string => Buffer.from(value).toString();
 

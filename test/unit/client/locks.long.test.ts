@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../src/base/errors.js';
-import type { LeaseId } from '../../../src/base/lease-id.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { Leadership, Lock } from '../../../src/client/calls/lock-calls.js';
-import type { Client } from '../../../src/client/client.js';
-import type { ConnectOptions } from '../../../src/client/options.js';
-import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.js';
-import { error, errorOf, three, world } from '../../support/client/world.js';
+import type { QuorateError } from '../../../src/base/errors.ts';
+import type { LeaseId } from '../../../src/base/lease-id.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import type { Leadership, Lock } from '../../../src/client/calls/lock-calls.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { ConnectOptions } from '../../../src/client/options.ts';
+import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { error, errorOf, three, world } from '../../support/client/world.ts';
 
 const textOf = (leader: { readonly value: Uint8Array } | null): string | null =>
   leader && Buffer.from(leader.value).toString();

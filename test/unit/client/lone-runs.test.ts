@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ConsumeOptions, Job } from '../../../src/client/types/group-shapes.js';
-import { world } from '../../support/client/world.js';
+import type { ConsumeOptions, Job } from '../../../src/client/types/group-shapes.ts';
+import { world } from '../../support/client/world.ts';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 

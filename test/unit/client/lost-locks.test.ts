@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { world } from '../../support/client/world.js';
+import { world } from '../../support/client/world.ts';
 
 test('a lock that was over before its holder learned of it is taken again', async () => {
   const { clock, cluster } = world();

@@ -6,11 +6,11 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../src/base/errors.js';
-import type { Lease } from '../../../src/client/calls/lease.js';
-import type { Client } from '../../../src/client/client.js';
-import { asJson, asText } from '../../../src/client/values.js';
-import { error, errorOf, world } from '../../support/client/world.js';
+import { QuorateError } from '../../../src/base/errors.ts';
+import type { Lease } from '../../../src/client/calls/lease.ts';
+import type { Client } from '../../../src/client/client.ts';
+import { asJson, asText } from '../../../src/client/values.ts';
+import { error, errorOf, world } from '../../support/client/world.ts';
 
 /** Waits for its turn in the line. */
 type Recipe = (client: Client, lease: Lease, me: string) => Promise<void>;

@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorCode } from '../../../src/base/errors.js';
-import type { Client } from '../../../src/client/client.js';
-import type { Command } from '../../../src/state/commands/commands.js';
-import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { error, errorOf, world } from '../../support/client/world.js';
-import { FakeClock } from '../../support/fake-clock.js';
+import type { ErrorCode } from '../../../src/base/errors.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { Command } from '../../../src/state/commands/commands.ts';
+import { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { error, errorOf, world } from '../../support/client/world.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
 /** A loop, which calls `works` when it is served, and the commands that the cluster refuses. */
 interface Row {

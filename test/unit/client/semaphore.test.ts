@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import type { Lock } from '../../../src/client/calls/lock-calls.js';
-import { errorOf, world } from '../../support/client/world.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { Lock } from '../../../src/client/calls/lock-calls.ts';
+import { errorOf, world } from '../../support/client/world.ts';
 
 test('whichever holder leaves, only the next in the queue takes its place', async () => {
   for (let seed = 1; seed <= 5; seed++) {

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ConnectOptions } from '../../../src/client/options.js';
-import type { MemberStatus } from '../../../src/proto/client/client-messages.js';
-import { error, three, world } from '../../support/client/world.js';
+import type { ConnectOptions } from '../../../src/client/options.ts';
+import type { MemberStatus } from '../../../src/proto/client/client-messages.ts';
+import { error, three, world } from '../../support/client/world.ts';
 
 /** A client that watches, and knows only the leader. The replica `c:1` is beside it. */
 async function farClient(options: ConnectOptions = {}, replica: Partial<MemberStatus> = {}) {

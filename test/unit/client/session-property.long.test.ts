@@ -7,11 +7,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorCode } from '../../../src/base/errors.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { AppendResult } from '../../../src/client/types/calls.js';
-import { type Fate, MemoryCluster } from '../../support/client/memory-cluster.js';
-import { FakeClock } from '../../support/fake-clock.js';
+import type { ErrorCode } from '../../../src/base/errors.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import type { AppendResult } from '../../../src/client/types/calls.ts';
+import { type Fate, MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
 const addresses = ['a:1', 'b:1', 'c:1'];
 const seeds = Number(process.env['SEEDS'] ?? 300);

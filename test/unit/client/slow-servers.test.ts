@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TokenBucket } from '../../../src/base/token-bucket.js';
-import type { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { error, errorOf, world } from '../../support/client/world.js';
+import { TokenBucket } from '../../../src/base/token-bucket.ts';
+import type { MemoryCluster } from '../../support/client/memory-cluster.ts';
+import { error, errorOf, world } from '../../support/client/world.ts';
 
 /** Makes the open connections of a server carry requests this slowly, without a sign of life. */
 function delay(cluster: MemoryCluster, address: string, millis: number): void {

@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.js';
-import type { ReadOptions } from '../../../src/client/types/calls.js';
-import { error as errorInfo, errorOf, world } from '../../support/client/world.js';
+import type { Client } from '../../../src/client/client.ts';
+import type { ReadOptions } from '../../../src/client/types/calls.ts';
+import { error as errorInfo, errorOf, world } from '../../support/client/world.ts';
 
 /** A client of a cluster with five records in `log`, a second apart. */
 async function five() {

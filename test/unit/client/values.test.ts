@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { asJson, asText } from '../../../src/client/values.js';
+import { asJson, asText } from '../../../src/client/values.ts';
 
 test('text comes back exactly, and a missing value stays missing', () => {
   for (const text of ['', 'größer 🙂', '\ufeffa']) assert.is(asText(Buffer.from(text)), text);

@@ -2,7 +2,7 @@
  * Wrong arguments for every call of the library, made from the description by which the calls read.
  */
 
-import { takes } from '../../../src/client/arguments.js';
+import { takes } from '../../../src/client/arguments.ts';
 
 type Reader = ((given: unknown) => unknown) & { readonly names?: readonly string[] };
 

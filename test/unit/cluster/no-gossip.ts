@@ -2,7 +2,7 @@
  * Gossip without information: only the leader's own contact counts, and silence counts half.
  */
 
-import type { HealthSource } from '../../../src/cluster/membership/member-tracker.js';
+import type { HealthSource } from '../../../src/cluster/membership/member-tracker.ts';
 
 export const noGossip: HealthSource = {
   health: () => ({ update: 'unknown', deadForMillis: 0 }),

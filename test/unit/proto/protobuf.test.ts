@@ -4,16 +4,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { txnOpsMax } from '../../../src/base/limits.js';
-import { KeyValue, TxnRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
-import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.js';
+import { txnOpsMax } from '../../../src/base/limits.ts';
+import { KeyValue, TxnRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
 import {
   decode,
   decodeRequest,
   encode,
   type MessageType,
   ProtobufError,
-} from '../../../src/proto/protobuf.js';
+} from '../../../src/proto/protobuf.ts';
 
 function errorOf(type: MessageType, bytes: Uint8Array): string {
   try {

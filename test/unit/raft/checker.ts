@@ -6,11 +6,11 @@
  */
 
 import { strict as assert } from 'node:assert';
-import { majority } from '../../../src/raft/configuration/quorum.js';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Message } from '../../../src/raft/messages.js';
-import type { Configuration, Entry, Index, MemberId } from '../../../src/raft/types.js';
-import type { FakeServer } from './fake-server.js';
+import { majority } from '../../../src/raft/configuration/quorum.ts';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Message } from '../../../src/raft/messages.ts';
+import type { Configuration, Entry, Index, MemberId } from '../../../src/raft/types.ts';
+import type { FakeServer } from './fake-server.ts';
 
 function mix(hash: number, value: number): number {
   const mixed = Math.imul(hash ^ value, 0x85ebca6b);

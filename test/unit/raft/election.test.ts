@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RaftCore } from '../../../src/raft/core.js';
-import type { VoteRequest } from '../../../src/raft/messages.js';
-import type { Configuration } from '../../../src/raft/types.js';
+import type { RaftCore } from '../../../src/raft/core.ts';
+import type { VoteRequest } from '../../../src/raft/messages.ts';
+import type { Configuration } from '../../../src/raft/types.ts';
 import {
   configurationOf,
   elect,
@@ -16,7 +16,7 @@ import {
   report,
   sent,
   tickToCampaign,
-} from './lone-core.js';
+} from './lone-core.ts';
 
 function request(part: Partial<VoteRequest>): VoteRequest {
   return {

@@ -4,11 +4,11 @@
  * The network is anyone who is handed the messages. A crash loses what was not on disk.
  */
 
-import { assert } from '../../../src/base/assert.js';
-import { type CoreStatus, RaftCore, type RaftOptions } from '../../../src/raft/core.js';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Input } from '../../../src/raft/inputs.js';
-import type { Message } from '../../../src/raft/messages.js';
+import { assert } from '../../../src/base/assert.ts';
+import { type CoreStatus, RaftCore, type RaftOptions } from '../../../src/raft/core.ts';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Input } from '../../../src/raft/inputs.ts';
+import type { Message } from '../../../src/raft/messages.ts';
 import type {
   ConfigurationAt,
   Entry,
@@ -17,7 +17,7 @@ import type {
   LogBase,
   MemberId,
   TermRun,
-} from '../../../src/raft/types.js';
+} from '../../../src/raft/types.ts';
 
 /** What a server is made of. */
 export interface FakeServerInit {

@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Append } from '../../../src/raft/messages.js';
-import type { Entry } from '../../../src/raft/types.js';
-import { configurationOf, entry, loneCore, report, sent } from './lone-core.js';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Append } from '../../../src/raft/messages.ts';
+import type { Entry } from '../../../src/raft/types.ts';
+import { configurationOf, entry, loneCore, report, sent } from './lone-core.ts';
 
 function append(
   prevIndex: number,

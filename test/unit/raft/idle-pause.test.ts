@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RaftCore } from '../../../src/raft/core.js';
-import type { Message } from '../../../src/raft/messages.js';
-import { elect, loneCore, persistAll, report, sent } from './lone-core.js';
+import type { RaftCore } from '../../../src/raft/core.ts';
+import type { Message } from '../../../src/raft/messages.ts';
+import { elect, loneCore, persistAll, report, sent } from './lone-core.ts';
 
 const options = {
   heartbeatTicks: 2,

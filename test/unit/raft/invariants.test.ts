@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { enterJoint, leaveJoint } from '../../../src/raft/configuration/conf-change.js';
-import { becomeLeader } from '../../../src/raft/election/roles.js';
-import { assertConsistent, assertSafeChange } from '../../../src/raft/invariants.js';
-import { raftOptionsDefault } from '../../../src/raft/options.js';
-import { sendTimeoutNow } from '../../../src/raft/replication/commit.js';
-import { CoreState } from '../../../src/raft/state.js';
-import { configurationOf, entry } from './lone-core.js';
+import { enterJoint, leaveJoint } from '../../../src/raft/configuration/conf-change.ts';
+import { becomeLeader } from '../../../src/raft/election/roles.ts';
+import { assertConsistent, assertSafeChange } from '../../../src/raft/invariants.ts';
+import { raftOptionsDefault } from '../../../src/raft/options.ts';
+import { sendTimeoutNow } from '../../../src/raft/replication/commit.ts';
+import { CoreState } from '../../../src/raft/state.ts';
+import { configurationOf, entry } from './lone-core.ts';
 
 const three = configurationOf(3);
 const joint = enterJoint(three.voters, { voters: [1], learners: [], reason: '' }, three.members);

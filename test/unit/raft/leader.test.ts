@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax } from '../../../src/base/limits.js';
-import type { RaftCore } from '../../../src/raft/core.js';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { AppendReply, Message } from '../../../src/raft/messages.js';
-import { elect, entry, type LoneInit, loneCore, persistAll, report, sent } from './lone-core.js';
+import { commandBytesMax } from '../../../src/base/limits.ts';
+import type { RaftCore } from '../../../src/raft/core.ts';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { AppendReply, Message } from '../../../src/raft/messages.ts';
+import { elect, entry, type LoneInit, loneCore, persistAll, report, sent } from './lone-core.ts';
 
 /**
  * Server 1 as the leader of term 1, its first entry (index members + 1) acknowledged by everyone.

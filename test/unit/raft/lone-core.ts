@@ -3,12 +3,12 @@
  * the base. Messages come from a hand that fills in what a row does not care for.
  */
 
-import { RaftCore } from '../../../src/raft/core.js';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Message } from '../../../src/raft/messages.js';
-import { type RaftOptions, raftOptionsDefault } from '../../../src/raft/options.js';
-import type { Configuration, ConfigurationAt, Entry, TermRun } from '../../../src/raft/types.js';
-import { bootstrapMembers } from './checker.js';
+import { RaftCore } from '../../../src/raft/core.ts';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Message } from '../../../src/raft/messages.ts';
+import { type RaftOptions, raftOptionsDefault } from '../../../src/raft/options.ts';
+import type { Configuration, ConfigurationAt, Entry, TermRun } from '../../../src/raft/types.ts';
+import { bootstrapMembers } from './checker.ts';
 
 /** What a row says of a core. */
 export interface LoneInit {

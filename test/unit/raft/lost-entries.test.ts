@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Append } from '../../../src/raft/messages.js';
+import type { Append } from '../../../src/raft/messages.ts';
 import {
   contradictsCommitted,
   hasForked,
   type TermStart,
-} from '../../../src/raft/replication/lost-entries.js';
+} from '../../../src/raft/replication/lost-entries.ts';
 
 /** A log is written as the terms of its entries, from index 1 on. A letter is term 2 under another
  * leader. */

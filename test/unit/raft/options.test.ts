@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { raftOptionsDefault, validateRaftOptions } from '../../../src/raft/options.js';
+import { raftOptionsDefault, validateRaftOptions } from '../../../src/raft/options.ts';
 
 test('the defaults have no faults and cannot be changed', () => {
   assert.equal(validateRaftOptions(raftOptionsDefault), []);

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Progress } from '../../../src/raft/replication/progress.js';
+import { Progress } from '../../../src/raft/replication/progress.ts';
 
 function replicating(match: number): Progress {
   const progress = new Progress(2, match + 1, 0, { messagesMax: 3, bytesMax: 100 });

@@ -5,13 +5,13 @@
  */
 
 import { strict as assert } from 'node:assert';
-import { Rng } from '../../../src/base/rng.js';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Message } from '../../../src/raft/messages.js';
-import { raftOptionsDefault } from '../../../src/raft/options.js';
-import type { Entry, LogBase, MemberChange, MemberId } from '../../../src/raft/types.js';
-import { bootstrapMembers, Checker } from './checker.js';
-import { FakeServer, type Watcher } from './fake-server.js';
+import { Rng } from '../../../src/base/rng.ts';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Message } from '../../../src/raft/messages.ts';
+import { raftOptionsDefault } from '../../../src/raft/options.ts';
+import type { Entry, LogBase, MemberChange, MemberId } from '../../../src/raft/types.ts';
+import { bootstrapMembers, Checker } from './checker.ts';
+import { FakeServer, type Watcher } from './fake-server.ts';
 
 const serversMax = 9;
 const momentsPerTick = 10;

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { RandomWorld } from './random-world.js';
+import { sample } from '../../soak.ts';
+import { RandomWorld } from './random-world.ts';
 
 const only = process.env['SEED'];
 const seedsWanted = Number(process.env['SEEDS'] ?? sample(200, 500));

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FollowerReads, LeaderReads } from '../../../src/raft/reads/read-queue.js';
+import { FollowerReads, LeaderReads } from '../../../src/raft/reads/read-queue.ts';
 
 test('a round takes all that wait, and is confirmed with those before it', () => {
   const reads = new LeaderReads();

@@ -5,18 +5,18 @@
  */
 
 import { strict as assert } from 'node:assert';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { Message } from '../../../src/raft/messages.js';
-import { raftOptionsDefault } from '../../../src/raft/options.js';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { Message } from '../../../src/raft/messages.ts';
+import { raftOptionsDefault } from '../../../src/raft/options.ts';
 import type {
   Configuration,
   Entry,
   LogBase,
   MemberChange,
   MemberId,
-} from '../../../src/raft/types.js';
-import { bootstrapMembers, Checker } from './checker.js';
-import { FakeServer, type Watcher } from './fake-server.js';
+} from '../../../src/raft/types.ts';
+import { bootstrapMembers, Checker } from './checker.ts';
+import { FakeServer, type Watcher } from './fake-server.ts';
 
 const text = { encode: (word: string) => new Uint8Array(Buffer.from(word)) };
 

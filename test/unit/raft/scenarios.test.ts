@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ScenarioWorld } from './scenario-world.js';
+import { ScenarioWorld } from './scenario-world.ts';
 
 const directory = fileURLToPath(new URL('./scenarios', import.meta.url));
 const rewrite = process.env['REWRITE'] === '1';

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { raftOptionsDefault } from '../../../src/raft/options.js';
-import { Timeouts } from '../../../src/raft/timeouts.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { raftOptionsDefault } from '../../../src/raft/options.ts';
+import { Timeouts } from '../../../src/raft/timeouts.ts';
 
 const options = { ...raftOptionsDefault, electionTicksMin: 30, electionTicksMax: 60 };
 

@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RaftCore } from '../../../src/raft/core.js';
-import type { Effect } from '../../../src/raft/effects.js';
-import type { AppendReply, VoteRequest } from '../../../src/raft/messages.js';
-import type { MemberChange } from '../../../src/raft/types.js';
+import type { RaftCore } from '../../../src/raft/core.ts';
+import type { Effect } from '../../../src/raft/effects.ts';
+import type { AppendReply, VoteRequest } from '../../../src/raft/messages.ts';
+import type { MemberChange } from '../../../src/raft/types.ts';
 import {
   elect,
   type LoneInit,
@@ -17,9 +17,9 @@ import {
   report,
   sent,
   tickToCampaign,
-} from './lone-core.js';
-import { RandomWorld } from './random-world.js';
-import { ScenarioWorld } from './scenario-world.js';
+} from './lone-core.ts';
+import { RandomWorld } from './random-world.ts';
+import { ScenarioWorld } from './scenario-world.ts';
 
 function ask(from: number, term: number, rest: Partial<VoteRequest> = {}): VoteRequest {
   const log = { lastIndex: 9, lastTerm: 9, transfer: false };

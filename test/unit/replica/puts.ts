@@ -2,8 +2,8 @@
  * Entries for tests that need a machine with some state.
  */
 
-import type { Machine } from '../../../src/state/machine.js';
-import { text } from '../../support/state/fixtures.js';
+import type { Machine } from '../../../src/state/machine.ts';
+import { text } from '../../support/state/fixtures.ts';
 
 /** Applies puts of seven keys in term 1. @param value of each; its key if none is given */
 export function applyPuts(machine: Machine, count: number, value: Uint8Array | null = null): void {

@@ -5,32 +5,32 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { enterJoint } from '../../../src/raft/configuration/conf-change.js';
-import type { Message } from '../../../src/raft/messages.js';
-import { raftOptionsDefault } from '../../../src/raft/options.js';
-import type { HardState, LogBase, Membership } from '../../../src/raft/types.js';
-import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.js';
-import { Refs } from '../../../src/replica/consensus/driver.js';
-import type { OpenedLog } from '../../../src/replica/data-directory.js';
-import { Replica, type ReplicaDeps } from '../../../src/replica/replica.js';
-import { Machine, MachineParts } from '../../../src/state/machine.js';
-import { Rows } from '../../../src/state/rows/rows.js';
-import { machineVersions } from '../../../src/state/versions.js';
-import type { DiskError } from '../../../src/storage/disk/disk.js';
-import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.js';
-import type { SnapshotStore } from '../../../src/storage/snapshots/snapshot-store.js';
-import { decodeMessage, encodeMessage } from '../../../src/transport/messages/message-codec.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { enterJoint } from '../../../src/raft/configuration/conf-change.ts';
+import type { Message } from '../../../src/raft/messages.ts';
+import { raftOptionsDefault } from '../../../src/raft/options.ts';
+import type { HardState, LogBase, Membership } from '../../../src/raft/types.ts';
+import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.ts';
+import { Refs } from '../../../src/replica/consensus/driver.ts';
+import type { OpenedLog } from '../../../src/replica/data-directory.ts';
+import { Replica, type ReplicaDeps } from '../../../src/replica/replica.ts';
+import { Machine, MachineParts } from '../../../src/state/machine.ts';
+import { Rows } from '../../../src/state/rows/rows.ts';
+import { machineVersions } from '../../../src/state/versions.ts';
+import type { DiskError } from '../../../src/storage/disk/disk.ts';
+import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.ts';
+import type { SnapshotStore } from '../../../src/storage/snapshots/snapshot-store.ts';
+import { decodeMessage, encodeMessage } from '../../../src/transport/messages/message-codec.ts';
 import {
   decodeTransfer,
   encodeTransfer,
   type TransferMessage,
-} from '../../../src/transport/messages/transfer-codec.js';
-import { MemoryStore } from '../../sim/env/memory-store.js';
-import { FakeClock } from '../../support/fake-clock.js';
-import { Directory, Source } from '../../support/replica/transfer-world.js';
-import { base } from '../../support/storage/wal-fixture.js';
-import { CollectedLog } from '../../support/transport/transport-world.js';
+} from '../../../src/transport/messages/transfer-codec.ts';
+import { MemoryStore } from '../../sim/env/memory-store.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { Directory, Source } from '../../support/replica/transfer-world.ts';
+import { base } from '../../support/storage/wal-fixture.ts';
+import { CollectedLog } from '../../support/transport/transport-world.ts';
 
 type Port = ReplicaDeps['directory'];
 

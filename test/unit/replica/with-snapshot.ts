@@ -3,13 +3,13 @@
  */
 
 import * as assert from 'uvu/assert';
-import { Machine } from '../../../src/state/machine.js';
-import { StateChunks } from '../../../src/state/snapshots/state-codec.js';
-import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
-import { MemoryDisk } from '../../support/storage/memory-disk.js';
-import { SnapshotFixture } from '../../support/storage/snapshot-fixture.js';
-import { base } from '../../support/storage/wal-fixture.js';
-import { applyPuts } from './puts.js';
+import { Machine } from '../../../src/state/machine.ts';
+import { StateChunks } from '../../../src/state/snapshots/state-codec.ts';
+import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
+import { MemoryDisk } from '../../support/storage/memory-disk.ts';
+import { SnapshotFixture } from '../../support/storage/snapshot-fixture.ts';
+import { base } from '../../support/storage/wal-fixture.ts';
+import { applyPuts } from './puts.ts';
 
 /** The log of a new cluster. */
 export const emptyLog: RecoveredLog = {

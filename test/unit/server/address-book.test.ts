@@ -7,9 +7,9 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import { openDataDirectory } from '../../../src/server/data-directory/data-directory.js';
-import { EventLog } from '../../support/storage/wal-fixture.js';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import { openDataDirectory } from '../../../src/server/data-directory/data-directory.ts';
+import { EventLog } from '../../support/storage/wal-fixture.ts';
 
 test('saves that come while another is under way do not meet; the last one counts', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-book-'));

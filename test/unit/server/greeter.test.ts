@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Greeter, type GreeterDeps } from '../../../src/server/secret/greeter.js';
+import { Greeter, type GreeterDeps } from '../../../src/server/secret/greeter.ts';
 
 test('waiting servers are listed up to a limit, until they get in or fall silent', () => {
   let now = 0;

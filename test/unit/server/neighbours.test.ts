@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
-import { type SecretView, verdictOn } from '../../../src/server/secret/neighbours.js';
-import type { Greeting, Neighbour } from '../../../src/transport/network/greeting.js';
-import { sample } from '../../soak.js';
+import { Rng } from '../../../src/base/rng.ts';
+import { type SecretView, verdictOn } from '../../../src/server/secret/neighbours.ts';
+import type { Greeting, Neighbour } from '../../../src/transport/network/greeting.ts';
+import { sample } from '../../soak.ts';
 
 /** A greeting from words: the name, the state, and then `open` or the ids of keys. */
 function greetingOf(words: string): Greeting {

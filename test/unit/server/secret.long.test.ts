@@ -8,22 +8,22 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../src/base/log.js';
-import { checked } from '../../../src/server/auth/certificate-files.js';
-import { exposureWarning, needsSecret } from '../../../src/server/process/exposure.js';
-import { ServerSecret } from '../../../src/server/secret/server-secret.js';
+import { silentLog } from '../../../src/base/log.ts';
+import { checked } from '../../../src/server/auth/certificate-files.ts';
+import { exposureWarning, needsSecret } from '../../../src/server/process/exposure.ts';
+import { ServerSecret } from '../../../src/server/secret/server-secret.ts';
 import {
   type RawConfig,
   readConfig,
   type ServerConfig,
-} from '../../../src/server/settings/config.js';
-import { settingName } from '../../../src/server/settings/settings.js';
+} from '../../../src/server/settings/config.ts';
+import { settingName } from '../../../src/server/settings/settings.ts';
 import {
   readSecretFile,
   secretIds,
   writeNewSecret,
-} from '../../../src/transport/network/secret-file.js';
-import { root, testWith } from '../../requirements.js';
+} from '../../../src/transport/network/secret-file.ts';
+import { root, testWith } from '../../requirements.ts';
 
 const key = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;
 

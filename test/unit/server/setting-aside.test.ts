@@ -6,19 +6,19 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Clock } from '../../../src/base/clock.js';
-import { QuorateError } from '../../../src/base/errors.js';
-import type { Usage } from '../../../src/base/metrics/usage.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import type { Membership } from '../../../src/raft/types.js';
+import type { Clock } from '../../../src/base/clock.ts';
+import { QuorateError } from '../../../src/base/errors.ts';
+import type { Usage } from '../../../src/base/metrics/usage.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import type { Membership } from '../../../src/raft/types.ts';
 import {
   type OpenDirectory,
   openDataDirectory,
-} from '../../../src/server/data-directory/data-directory.js';
-import { type ServerRun, type ServerRunEnd, Supervisor } from '../../../src/server/supervisor.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { EventLog } from '../../support/storage/wal-fixture.js';
+} from '../../../src/server/data-directory/data-directory.ts';
+import { type ServerRun, type ServerRunEnd, Supervisor } from '../../../src/server/supervisor.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
+import { EventLog } from '../../support/storage/wal-fixture.ts';
 
 const place: Membership = { clusterName: 'test', clusterId: 'c1', memberId: 1, joinIndex: 0 };
 

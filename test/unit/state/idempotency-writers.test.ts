@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type AuthChange, root } from '../../../src/state/commands/auth-commands.js';
-import { noKeys } from '../../../src/state/commands/built-commands.js';
-import type { WriteOp } from '../../../src/state/commands/key-commands.js';
-import { Bench, text } from '../../support/state/fixtures.js';
-import { timeCheckpoint } from '../../support/state/time-checkpoint.js';
+import { type AuthChange, root } from '../../../src/state/commands/auth-commands.ts';
+import { noKeys } from '../../../src/state/commands/built-commands.ts';
+import type { WriteOp } from '../../../src/state/commands/key-commands.ts';
+import { Bench, text } from '../../support/state/fixtures.ts';
+import { timeCheckpoint } from '../../support/state/time-checkpoint.ts';
 
 /** Who writes, and whether authentication is on. `nobody` has no login, or has the secret. */
 type Writer = `${'nobody' | 'ann' | 'bob' | 'root'} ${'on' | 'off'}`;

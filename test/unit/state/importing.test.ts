@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { leaseTtlMillisMax } from '../../../src/base/limits.js';
-import { MachineImporting } from '../../../src/state/importing.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { MachineRestoring } from '../../../src/state/restoring.js';
-import { text } from '../../support/state/fixtures.js';
-import { stateHash } from '../../support/state/state-hash.js';
+import { leaseTtlMillisMax } from '../../../src/base/limits.ts';
+import { MachineImporting } from '../../../src/state/importing.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../src/state/restoring.ts';
+import { text } from '../../support/state/fixtures.ts';
+import { stateHash } from '../../support/state/state-hash.ts';
 
 /** Revision, key, create revision and version. */
 type Change = readonly [number, string, number, number];

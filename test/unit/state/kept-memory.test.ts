@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../src/base/text/units.js';
-import { parentOf } from '../../../src/state/zookeeper/znode-path.js';
-import { liveBytes } from '../../support/api/live-memory.js';
-import { put } from '../../support/state/key-ops.js';
-import { Store } from './key-store.js';
+import { mebibyte } from '../../../src/base/text/units.ts';
+import { parentOf } from '../../../src/state/zookeeper/znode-path.ts';
+import { liveBytes } from '../../support/api/live-memory.ts';
+import { put } from '../../support/state/key-ops.ts';
+import { Store } from './key-store.ts';
 
 test('the path of a parent does not keep the long name of its child', async () => {
   const paths = Array.from({ length: 50 }, (_, at) => `/the-parent-number-${at}`);

@@ -4,25 +4,25 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { KeyResult } from '../../../src/base/data.js';
-import type { ErrorInfo } from '../../../src/base/errors.js';
-import type { KeyOp } from '../../../src/state/commands/key-commands.js';
-import { FrozenKeys } from '../../../src/state/keys/frozen-keys.js';
-import { liveOf } from '../../../src/state/keys/key-index.js';
-import { KeyTransactions, type TransactionParts } from '../../../src/state/keys/key-transaction.js';
-import { type KeySizes, KeyValues } from '../../../src/state/keys/key-values.js';
-import { Rows } from '../../../src/state/rows/rows.js';
-import { StateDigest } from '../../../src/state/snapshots/state-digest.js';
-import type { RowsOf } from '../../../src/state/snapshots/state-rows.js';
-import { MemoryStore } from '../../sim/env/memory-store.js';
+import type { KeyResult } from '../../../src/base/data.ts';
+import type { ErrorInfo } from '../../../src/base/errors.ts';
+import type { KeyOp } from '../../../src/state/commands/key-commands.ts';
+import { FrozenKeys } from '../../../src/state/keys/frozen-keys.ts';
+import { liveOf } from '../../../src/state/keys/key-index.ts';
+import { KeyTransactions, type TransactionParts } from '../../../src/state/keys/key-transaction.ts';
+import { type KeySizes, KeyValues } from '../../../src/state/keys/key-values.ts';
+import { Rows } from '../../../src/state/rows/rows.ts';
+import { StateDigest } from '../../../src/state/snapshots/state-digest.ts';
+import type { RowsOf } from '../../../src/state/snapshots/state-rows.ts';
+import { MemoryStore } from '../../sim/env/memory-store.ts';
 import {
   type KeyModel,
   type ModelChange,
   type ModelResult,
   modelPair,
   modelResult,
-} from '../../support/state/key-model.js';
-import { range } from '../../support/state/key-ops.js';
+} from '../../support/state/key-model.ts';
+import { range } from '../../support/state/key-ops.ts';
 
 const meta = { index: 1, term: 1, timeMillis: 0 };
 

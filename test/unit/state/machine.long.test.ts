@@ -4,17 +4,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AssertionError } from '../../../src/base/assert.js';
-import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/base/limits.js';
-import { Rng } from '../../../src/base/rng.js';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
-import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.js';
-import type { Command } from '../../../src/state/commands/commands.js';
-import { Machine } from '../../../src/state/machine.js';
-import { Bench, base, configurationOf, outcome, text } from '../../support/state/fixtures.js';
-import { keyIn } from '../../support/state/key-ops.js';
-import { KeyWorld } from '../../support/state/key-world.js';
-import { stateHash } from '../../support/state/state-hash.js';
+import { AssertionError } from '../../../src/base/assert.ts';
+import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/base/limits.ts';
+import { Rng } from '../../../src/base/rng.ts';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../src/state/commands/commands.ts';
+import { Machine } from '../../../src/state/machine.ts';
+import { Bench, base, configurationOf, outcome, text } from '../../support/state/fixtures.ts';
+import { keyIn } from '../../support/state/key-ops.ts';
+import { KeyWorld } from '../../support/state/key-world.ts';
+import { stateHash } from '../../support/state/state-hash.ts';
 
 const tag = (session: number, sequence: number, acknowledgedBelow = 1): SessionTag => {
   return { session, sequence, acknowledgedBelow };

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Machine } from '../../../src/state/machine.js';
+import type { Machine } from '../../../src/state/machine.ts';
 import {
   bumpedFloor,
   floorAt,
   numbersBehind,
   rowsForNewCluster,
-} from '../../../src/state/new-cluster.js';
-import { MachineRestoring } from '../../../src/state/restoring.js';
-import { table } from '../../../src/state/rows/tables.js';
+} from '../../../src/state/new-cluster.ts';
+import { MachineRestoring } from '../../../src/state/restoring.ts';
+import { table } from '../../../src/state/rows/tables.ts';
 import {
   Bench,
   base,
@@ -21,9 +21,9 @@ import {
   countRows,
   outcome,
   text,
-} from '../../support/state/fixtures.js';
-import { put, range } from '../../support/state/key-ops.js';
-import { timeCheckpoint } from '../../support/state/time-checkpoint.js';
+} from '../../support/state/fixtures.ts';
+import { put, range } from '../../support/state/key-ops.ts';
+import { timeCheckpoint } from '../../support/state/time-checkpoint.ts';
 
 const nowMillis = Date.UTC(2027, 0, 1);
 const now = nowMillis * 1000;

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Configuration } from '../../../src/raft/types.js';
-import { Machine } from '../../../src/state/machine.js';
+import type { Configuration } from '../../../src/raft/types.ts';
+import { Machine } from '../../../src/state/machine.ts';
 
 test('revisions continue at the time of the entry that replaces a cluster, and only there', () => {
   const members = [{ id: 1, peerId: 'peer', incarnation: 'first', name: 'a' }];

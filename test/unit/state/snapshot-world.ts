@@ -3,16 +3,16 @@
  * with sessions that repeat themselves and time that passes. The same seed gives the same history.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
-import type { Configuration } from '../../../src/raft/types.js';
-import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.js';
-import type { DeleteRangeOp, WriteOp } from '../../../src/state/commands/key-commands.js';
-import { Machine } from '../../../src/state/machine.js';
-import { base, configurationOf, text } from '../../support/state/fixtures.js';
-import { KeyWorld } from '../../support/state/key-world.js';
-import { timeCheckpoint } from '../../support/state/time-checkpoint.js';
-import { randomZnodeWrites } from './znode-world.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { Configuration } from '../../../src/raft/types.ts';
+import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.ts';
+import type { DeleteRangeOp, WriteOp } from '../../../src/state/commands/key-commands.ts';
+import { Machine } from '../../../src/state/machine.ts';
+import { base, configurationOf, text } from '../../support/state/fixtures.ts';
+import { KeyWorld } from '../../support/state/key-world.ts';
+import { timeCheckpoint } from '../../support/state/time-checkpoint.ts';
+import { randomZnodeWrites } from './znode-world.ts';
 
 /** One entry of a history. */
 export interface Step {

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Bench, text } from '../../support/state/fixtures.js';
+import { Bench, text } from '../../support/state/fixtures.ts';
 
 test('keys weigh as long as they stand, and not in the heap', () => {
   const bench = new Bench();

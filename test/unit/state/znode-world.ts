@@ -3,14 +3,14 @@
  * meet.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
+import type { Rng } from '../../../src/base/rng.ts';
 import type {
   AclEntry,
   ZnodeOp,
   ZnodeRequest,
   ZnodeWrite,
-} from '../../../src/state/zookeeper/znode-commands.js';
-import type { ZnodeView } from '../../../src/state/zookeeper/znodes.js';
+} from '../../../src/state/zookeeper/znode-commands.ts';
+import type { ZnodeView } from '../../../src/state/zookeeper/znodes.ts';
 
 const password = new Uint8Array(16).fill(7);
 const ann = { scheme: 'digest', id: 'ann:hash' };

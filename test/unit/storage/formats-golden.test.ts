@@ -7,29 +7,29 @@
 import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Entry, LogBase } from '../../../src/raft/types.js';
-import { encodeBackup } from '../../../src/storage/backup/backup-format.js';
-import { type ReadBackup, readBackup } from '../../../src/storage/backup/backup-reader.js';
-import type { Done } from '../../../src/storage/disk/disk.js';
-import { writeOutput } from '../../../src/storage/offline/output-file.js';
+import type { Entry, LogBase } from '../../../src/raft/types.ts';
+import { encodeBackup } from '../../../src/storage/backup/backup-format.ts';
+import { type ReadBackup, readBackup } from '../../../src/storage/backup/backup-reader.ts';
+import type { Done } from '../../../src/storage/disk/disk.ts';
+import { writeOutput } from '../../../src/storage/offline/output-file.ts';
 import {
   type Manifest,
   readManifest,
   saveManifest,
-} from '../../../src/storage/segments/manifest.js';
-import { MemoryDisk } from '../../support/storage/memory-disk.js';
-import { headerAt, newHash } from '../../support/storage/snapshot-fixture.js';
-import { untilIdle } from '../../support/storage/until-idle.js';
+} from '../../../src/storage/segments/manifest.ts';
+import { MemoryDisk } from '../../support/storage/memory-disk.ts';
+import { headerAt, newHash } from '../../support/storage/snapshot-fixture.ts';
+import { untilIdle } from '../../support/storage/until-idle.ts';
 import {
   base,
   checksum,
   command,
   commands,
   WalFixture,
-} from '../../support/storage/wal-fixture.js';
-import { configurationOf, entry } from '../raft/lone-core.js';
-import { goldenBackup, goldenManifest, goldenSegment } from './golden-files.js';
-import { goldenSnapshot } from './snapshot-golden.js';
+} from '../../support/storage/wal-fixture.ts';
+import { configurationOf, entry } from '../raft/lone-core.ts';
+import { goldenBackup, goldenManifest, goldenSegment } from './golden-files.ts';
+import { goldenSnapshot } from './snapshot-golden.ts';
 
 const rowBytes = 32;
 

@@ -3,21 +3,21 @@
  * data directory on a disk that may lose power at any step.
  */
 
-import { joinBytes } from '../../../src/base/encoding/join-bytes.js';
-import type { Entry, Index, LogBase } from '../../../src/raft/types.js';
-import { StateChunks } from '../../../src/state/snapshots/state-codec.js';
-import type { DiskError } from '../../../src/storage/disk/disk.js';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
-import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
-import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
-import { encodeSnapshot } from '../../../src/storage/snapshots/snapshot-files.js';
+import { joinBytes } from '../../../src/base/encoding/join-bytes.ts';
+import type { Entry, Index, LogBase } from '../../../src/raft/types.ts';
+import { StateChunks } from '../../../src/state/snapshots/state-codec.ts';
+import type { DiskError } from '../../../src/storage/disk/disk.ts';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
+import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
+import { installSnapshot } from '../../../src/storage/snapshots/installing.ts';
+import { encodeSnapshot } from '../../../src/storage/snapshots/snapshot-files.ts';
 import type {
   IncomingSnapshot,
   SnapshotOffer,
-} from '../../../src/storage/snapshots/snapshot-store.js';
-import { Bench } from '../../support/state/fixtures.js';
-import { MemoryDisk } from '../../support/storage/memory-disk.js';
-import { base, checksum, commands, WalFixture } from '../../support/storage/wal-fixture.js';
+} from '../../../src/storage/snapshots/snapshot-store.ts';
+import { Bench } from '../../support/state/fixtures.ts';
+import { MemoryDisk } from '../../support/storage/memory-disk.ts';
+import { base, checksum, commands, WalFixture } from '../../support/storage/wal-fixture.ts';
 
 /** Segments of the follower, bytes. */
 const segmentBytesMax = 8192;

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { DiskFile } from '../../../src/storage/disk/disk.js';
-import { diskContract } from '../../support/storage/disk-contract.js';
-import { type Fate, MemoryDisk } from '../../support/storage/memory-disk.js';
+import type { DiskFile } from '../../../src/storage/disk/disk.ts';
+import { diskContract } from '../../support/storage/disk-contract.ts';
+import { type Fate, MemoryDisk } from '../../support/storage/memory-disk.ts';
 
 diskContract(() => ({ disk: new MemoryDisk(), root: 'root' }));
 

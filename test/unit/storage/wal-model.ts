@@ -5,11 +5,11 @@
  * what was done is there, nothing is invented, the order is kept.
  */
 
-import type { Rng } from '../../../src/base/rng.js';
-import type { Entry, HardState } from '../../../src/raft/types.js';
-import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
-import { base, command, type WalFixture } from '../../support/storage/wal-fixture.js';
+import type { Rng } from '../../../src/base/rng.ts';
+import type { Entry, HardState } from '../../../src/raft/types.ts';
+import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
+import { base, command, type WalFixture } from '../../support/storage/wal-fixture.ts';
 
 /** What a log holds: the terms of its entries after the base, and the hard state. */
 export interface LogState {

@@ -6,9 +6,9 @@
 import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { newSecretText, parseSecret } from '../../../src/transport/network/network-secret.js';
-import { startServer } from '../../support/transport/hostile-world.js';
-import { within } from '../../support/transport/transport-world.js';
+import { newSecretText, parseSecret } from '../../../src/transport/network/network-secret.ts';
+import { startServer } from '../../support/transport/hostile-world.ts';
+import { within } from '../../support/transport/transport-world.ts';
 
 const test = suite('message sizes');
 

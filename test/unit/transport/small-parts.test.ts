@@ -4,17 +4,17 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { serviceTag, sightedAddresses } from '../../../src/transport/libp2p/mdns.js';
-import { generatePeerKey, peerIdOfKey } from '../../../src/transport/libp2p/peer-key.js';
+import { serviceTag, sightedAddresses } from '../../../src/transport/libp2p/mdns.ts';
+import { generatePeerKey, peerIdOfKey } from '../../../src/transport/libp2p/peer-key.ts';
 import {
   completeOptions,
   streamsFitting,
-} from '../../../src/transport/libp2p/transport-options.js';
-import { resolveAddresses, resolveHost } from '../../../src/transport/network/addresses.js';
-import { dialError, secretErrors } from '../../../src/transport/network/dial-error.js';
-import { hiddenListener, listenError } from '../../../src/transport/network/listen-error.js';
-import { plainHost } from '../../../src/transport/network/socket-path.js';
-import { within } from '../../support/transport/transport-world.js';
+} from '../../../src/transport/libp2p/transport-options.ts';
+import { resolveAddresses, resolveHost } from '../../../src/transport/network/addresses.ts';
+import { dialError, secretErrors } from '../../../src/transport/network/dial-error.ts';
+import { hiddenListener, listenError } from '../../../src/transport/network/listen-error.ts';
+import { plainHost } from '../../../src/transport/network/socket-path.ts';
+import { within } from '../../support/transport/transport-world.ts';
 
 const test = suite('small parts of the transport');
 

@@ -6,7 +6,7 @@
  */
 
 import { readSync } from 'node:fs';
-import { WireError } from '../../../base/encoding/wire-error.js';
+import { WireError } from '../../../base/encoding/wire-error.ts';
 import {
   type BoltEntry,
   formatVersion,
@@ -15,7 +15,7 @@ import {
   metaAt,
   pageAt,
   pageKind,
-} from './bolt-format.js';
+} from './bolt-format.ts';
 
 /** The longest page that the reader accepts, bytes. A long leaf has about four values, so this is
  * far above what Quorate's size limit for values needs. */

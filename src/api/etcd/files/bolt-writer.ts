@@ -4,7 +4,7 @@
  * the lengths of the entries. Memory: one page for each level of the tree.
  */
 
-import { assert } from '../../../base/assert.js';
+import { assert } from '../../../base/assert.ts';
 import {
   type BoltEntry,
   formatVersion,
@@ -13,7 +13,7 @@ import {
   metaAt,
   pageAt,
   pageKind,
-} from './bolt-format.js';
+} from './bolt-format.ts';
 
 const pageBytes = 4096;
 

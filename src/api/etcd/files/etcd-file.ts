@@ -11,9 +11,9 @@
  * numbers are big-endian, so positions sort by age.
  */
 
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { revisionSkippedMax } from '../../../base/limits.js';
-import type { Machine } from '../../../state/machine.js';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import { revisionSkippedMax } from '../../../base/limits.ts';
+import type { Machine } from '../../../state/machine.ts';
 
 /** The keys in etcd's bucket `meta` that hold the revisions of the last finished and the last
  * scheduled compaction. */

@@ -5,24 +5,24 @@
  */
 
 import { createHash } from 'node:crypto';
-import { joinBytes } from '../../../base/encoding/join-bytes.js';
-import { QuorateError } from '../../../base/errors.js';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { textBytes } from '../../../base/text/byte-text.js';
-import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.js';
-import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
-import { encode } from '../../../proto/protobuf.js';
-import type { StateView } from '../../../replica/api.js';
-import type { FrozenKeys } from '../../../state/keys/frozen-keys.js';
-import { KeyEncoder } from '../../../state/keys/key-encoder.js';
-import type { KeyVersion } from '../../../state/keys/key-version.js';
-import type { StateRow } from '../../../state/snapshots/state-rows.js';
-import type { EtcdStorage, Steps } from '../etcd-context.js';
-import { keyFields } from '../key-requests.js';
-import type { BoltEntry } from './bolt-format.js';
-import { type Buckets, boltPages, type FilePart, type SizedEntry } from './bolt-writer.js';
-import { compactionNames, positionBytes, positionOf } from './etcd-file.js';
-import { authBuckets } from './etcd-users.js';
+import { joinBytes } from '../../../base/encoding/join-bytes.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import type { LeaseId } from '../../../base/lease-id.ts';
+import { textBytes } from '../../../base/text/byte-text.ts';
+import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.ts';
+import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.ts';
+import { encode } from '../../../proto/protobuf.ts';
+import type { StateView } from '../../../replica/api.ts';
+import type { FrozenKeys } from '../../../state/keys/frozen-keys.ts';
+import { KeyEncoder } from '../../../state/keys/key-encoder.ts';
+import type { KeyVersion } from '../../../state/keys/key-version.ts';
+import type { StateRow } from '../../../state/snapshots/state-rows.ts';
+import type { EtcdStorage, Steps } from '../etcd-context.ts';
+import { keyFields } from '../key-requests.ts';
+import type { BoltEntry } from './bolt-format.ts';
+import { type Buckets, boltPages, type FilePart, type SizedEntry } from './bolt-writer.ts';
+import { compactionNames, positionBytes, positionOf } from './etcd-file.ts';
+import { authBuckets } from './etcd-users.ts';
 
 /** The buckets that a snapshot file of etcd has, but that Quorate leaves empty. */
 const emptyBuckets = 'alarm cluster members members_removed'.split(' ');

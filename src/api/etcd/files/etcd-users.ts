@@ -10,10 +10,10 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { invalidInput, type QuorateError } from '../../../base/errors.js';
-import { tokenKeyBytes } from '../../../base/limits.js';
-import { StoredRole, StoredUser } from '../../../proto/generated/etcdstoragepb/storage.js';
-import { decode, encode } from '../../../proto/protobuf.js';
+import { invalidInput, type QuorateError } from '../../../base/errors.ts';
+import { tokenKeyBytes } from '../../../base/limits.ts';
+import { StoredRole, StoredUser } from '../../../proto/generated/etcdstoragepb/storage.ts';
+import { decode, encode } from '../../../proto/protobuf.ts';
 import {
   type AuthState,
   authNameBytesMax,
@@ -21,11 +21,11 @@ import {
   isPasswordHash,
   isValidRange,
   permissionKeyBytesMax,
-} from '../../../state/commands/auth-commands.js';
-import type { RowsOf } from '../../../state/snapshots/state-rows.js';
-import { etcdPermission, storedPermission } from '../permissions.js';
-import type { BoltEntry } from './bolt-format.js';
-import type { BoltReader } from './bolt-reader.js';
+} from '../../../state/commands/auth-commands.ts';
+import type { RowsOf } from '../../../state/snapshots/state-rows.ts';
+import { etcdPermission, storedPermission } from '../permissions.ts';
+import type { BoltEntry } from './bolt-format.ts';
+import type { BoltReader } from './bolt-reader.ts';
 
 /** The names of the buckets in which etcd stores users, roles and whether authentication is on. */
 export const authBucketNames = ['auth', 'authRoles', 'authUsers'] as const;

@@ -6,8 +6,8 @@
  * server would spend its time on keepalives for the thousands of clients in its queue.
  */
 
-import { progressBytes } from '../../../base/limits.js';
-import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.js';
+import { progressBytes } from '../../../base/limits.ts';
+import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.ts';
 
 /** What the client of a Batch stream waits for: the result of a request, only the events of its
  * follows and watches, or nothing. */

@@ -5,12 +5,12 @@
  * Invariant: follows and watches leave room for the other requests of their client.
  */
 
-import { Queue } from '../../../base/collections/queue.js';
-import { trimBuffer } from '../../../base/encoding/join-bytes.js';
-import { commandBytesMax, queueShareMax } from '../../../base/limits.js';
-import type { BatchCall } from '../../../proto/generated/quorate/v1/quorate.js';
-import { type Account, Reservation } from '../../admission/client-memory.js';
-import type { CallKind } from './batched-call.js';
+import { Queue } from '../../../base/collections/queue.ts';
+import { trimBuffer } from '../../../base/encoding/join-bytes.ts';
+import { commandBytesMax, queueShareMax } from '../../../base/limits.ts';
+import type { BatchCall } from '../../../proto/generated/quorate/v1/quorate.ts';
+import { type Account, Reservation } from '../../admission/client-memory.ts';
+import type { CallKind } from './batched-call.ts';
 
 /** The estimated memory of a call without its request, bytes: while the call waits to begin, and
  * while it is open. */

@@ -3,8 +3,8 @@
  * many watches of one key do, share one result.
  */
 
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../../proto/protobuf.js';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Writable } from '../../../proto/protobuf.ts';
 
 /** The estimated size of a result without its response, bytes. */
 const resultBytes = 64;

@@ -6,18 +6,18 @@
  * afterwards.
  */
 
-import { assert } from '../../../base/assert.js';
-import type { ErrorInfo } from '../../../base/errors.js';
-import type { Begun, RequestMeter } from '../../../base/metrics/meters.js';
-import { type GrpcError, GrpcFailure } from '../../../proto/grpc/grpc-status.js';
-import { type MessageType, ProtobufError } from '../../../proto/protobuf.js';
-import { type Account, smallMessageBytes } from '../../admission/client-memory.js';
-import type { Principal } from '../../auth/authorizer.js';
-import type { CallInBatch } from '../../auth/guarded-calls.js';
-import type { OpenWatches } from '../../auth/user-limits.js';
-import type { Call, ClientPath, UnaryMethod } from '../../grpc/methods.js';
-import { ReplyRoom } from '../../grpc/reply-room.js';
-import { type BatchTraits, malformed } from '../calls.js';
+import { assert } from '../../../base/assert.ts';
+import type { ErrorInfo } from '../../../base/errors.ts';
+import type { Begun, RequestMeter } from '../../../base/metrics/meters.ts';
+import { type GrpcError, GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
+import { type MessageType, ProtobufError } from '../../../proto/protobuf.ts';
+import { type Account, smallMessageBytes } from '../../admission/client-memory.ts';
+import type { Principal } from '../../auth/authorizer.ts';
+import type { CallInBatch } from '../../auth/guarded-calls.ts';
+import type { OpenWatches } from '../../auth/user-limits.ts';
+import type { Call, ClientPath, UnaryMethod } from '../../grpc/methods.ts';
+import { ReplyRoom } from '../../grpc/reply-room.ts';
+import { type BatchTraits, malformed } from '../calls.ts';
 
 /** Which of a client's limits a call counts against. `follows` also has the calls that wait for
  * long, such as for a lock. */

@@ -8,14 +8,14 @@
  * than the client has seen before, here or at another server.
  */
 
-import { assert } from '../../../base/assert.js';
-import { Queue } from '../../../base/collections/queue.js';
-import { type ErrorInfo, queuedTooLong } from '../../../base/errors.js';
-import { loginBytesMax, readMillisMax } from '../../../base/limits.js';
-import { forOperators, withPriority } from '../../../proto/client/priority.js';
-import { addressesForRemote, errorForRemote } from '../../../proto/client/remote-view.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import { catchFailure } from '../../../proto/grpc/grpc-status.js';
+import { assert } from '../../../base/assert.ts';
+import { Queue } from '../../../base/collections/queue.ts';
+import { type ErrorInfo, queuedTooLong } from '../../../base/errors.ts';
+import { loginBytesMax, readMillisMax } from '../../../base/limits.ts';
+import { forOperators, withPriority } from '../../../proto/client/priority.ts';
+import { addressesForRemote, errorForRemote } from '../../../proto/client/remote-view.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import { catchFailure } from '../../../proto/grpc/grpc-status.ts';
 import {
   type Decoded,
   decodedBytes,
@@ -23,17 +23,17 @@ import {
   encode,
   type MessageType,
   type Writable,
-} from '../../../proto/protobuf.js';
-import type { ClientLimit } from '../../admission/client-limit.js';
-import { type Account, smallMessageBytes } from '../../admission/client-memory.js';
-import { Principal, type Resume } from '../../auth/authorizer.js';
-import type { Backend } from '../../common/api.js';
-import type { RedirectedClient } from '../../common/redirects.js';
-import { type Call, type ClientPath, isFull, type MessageReceiver } from '../../grpc/methods.js';
-import { failure, grpcError, queuedBytesMax, shortText } from '../calls.js';
-import { BatchKeepalives } from './batch-keepalives.js';
-import { reserveCall, type WaitingCall, WaitingCalls } from './batch-memory.js';
-import { BatchResults, type Result } from './batch-results.js';
+} from '../../../proto/protobuf.ts';
+import type { ClientLimit } from '../../admission/client-limit.ts';
+import { type Account, smallMessageBytes } from '../../admission/client-memory.ts';
+import { Principal, type Resume } from '../../auth/authorizer.ts';
+import type { Backend } from '../../common/api.ts';
+import type { RedirectedClient } from '../../common/redirects.ts';
+import { type Call, type ClientPath, isFull, type MessageReceiver } from '../../grpc/methods.ts';
+import { failure, grpcError, queuedBytesMax, shortText } from '../calls.ts';
+import { BatchKeepalives } from './batch-keepalives.ts';
+import { reserveCall, type WaitingCall, WaitingCalls } from './batch-memory.ts';
+import { BatchResults, type Result } from './batch-results.ts';
 import {
   BatchedCall,
   type BatchedCallOwner,
@@ -41,8 +41,8 @@ import {
   type CallKind,
   errorOfRequest,
   kindOf,
-} from './batched-call.js';
-import { SessionWrite } from './sessions.js';
+} from './batched-call.ts';
+import { SessionWrite } from './sessions.ts';
 
 const overloaded: ErrorInfo = {
   code: 'OVERLOADED',

@@ -2,20 +2,20 @@
  * All streams of the method Batch at one replica: their limits, and the one timer that checks them.
  */
 
-import type { Timer } from '../../../base/clock.js';
-import type { ErrorInfo } from '../../../base/errors.js';
-import type { Log } from '../../../base/log.js';
-import { Meters } from '../../../base/metrics/meters.js';
-import type { Usage } from '../../../base/metrics/usage.js';
-import { Pacer } from '../../../base/pacer.js';
-import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.js';
-import { ClientLimit } from '../../admission/client-limit.js';
-import type { Backend } from '../../common/api.js';
-import { Redirects } from '../../common/redirects.js';
-import type { Call, Service } from '../../grpc/methods.js';
-import { grpcError } from '../calls.js';
-import type { BatchMethod } from './batched-call.js';
-import { Multiplexer, type MultiplexerDeps } from './multiplexer.js';
+import type { Timer } from '../../../base/clock.ts';
+import type { ErrorInfo } from '../../../base/errors.ts';
+import type { Log } from '../../../base/log.ts';
+import { Meters } from '../../../base/metrics/meters.ts';
+import type { Usage } from '../../../base/metrics/usage.ts';
+import { Pacer } from '../../../base/pacer.ts';
+import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.ts';
+import { ClientLimit } from '../../admission/client-limit.ts';
+import type { Backend } from '../../common/api.ts';
+import { Redirects } from '../../common/redirects.ts';
+import type { Call, Service } from '../../grpc/methods.ts';
+import { grpcError } from '../calls.ts';
+import type { BatchMethod } from './batched-call.ts';
+import { Multiplexer, type MultiplexerDeps } from './multiplexer.ts';
 
 /** The limits for the clients of Batch. */
 export interface BatchOptions {

@@ -7,32 +7,32 @@
  * is on. A write that this server knows to be forbidden does not reach the log.
  */
 
-import type { ErrorInfo } from '../../../base/errors.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import { GrpcFailure } from '../../../proto/grpc/grpc-status.js';
-import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.js';
-import type { CommandOutcome } from '../../../replica/api.js';
-import { anonymous, mainRangeOf } from '../../../state/commands/auth-commands.js';
+import type { ErrorInfo } from '../../../base/errors.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
+import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.ts';
+import type { CommandOutcome } from '../../../replica/api.ts';
+import { anonymous, mainRangeOf } from '../../../state/commands/auth-commands.ts';
 import {
   needOf,
   noKeys,
   type UntaggedCommand,
   withTag,
-} from '../../../state/commands/built-commands.js';
-import { encodeCommand } from '../../../state/commands/command-codec.js';
-import type { Command, Reply } from '../../../state/commands/commands.js';
-import type { Admission, Principal, Resume } from '../../auth/authorizer.js';
-import { principalOf } from '../../auth/guarded-calls.js';
-import { type Backend, replyOf } from '../../common/api.js';
+} from '../../../state/commands/built-commands.ts';
+import { encodeCommand } from '../../../state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../state/commands/commands.ts';
+import type { Admission, Principal, Resume } from '../../auth/authorizer.ts';
+import { principalOf } from '../../auth/guarded-calls.ts';
+import { type Backend, replyOf } from '../../common/api.ts';
 import {
   checkedEncoding,
   notAdmitted,
   type WriteAnswer,
   withoutRejection,
-} from '../../common/server-session.js';
-import type { ClientPath } from '../../grpc/methods.js';
-import { badRequest, failure, type Methods, orFail, type Write } from '../calls.js';
-import { type BatchMethod, causeOf } from './batched-call.js';
+} from '../../common/server-session.ts';
+import type { ClientPath } from '../../grpc/methods.ts';
+import { badRequest, failure, type Methods, orFail, type Write } from '../calls.ts';
+import { type BatchMethod, causeOf } from './batched-call.ts';
 
 /** The error for a session of another login. It has the code that the state machine uses for an
  * expired session, so that the client moves its writes to a new session. */

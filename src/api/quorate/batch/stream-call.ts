@@ -3,15 +3,15 @@
  * from a client in the server's process, or in the simulator.
  */
 
-import { Queue } from '../../../base/collections/queue.js';
-import { QuorateDefinition } from '../../../proto/generated/quorate/v1/quorate.js';
-import { GrpcFailure } from '../../../proto/grpc/grpc-status.js';
-import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.js';
-import type { ClientStream } from '../../../transport/transport.js';
-import type { Account } from '../../admission/client-memory.js';
-import type { Api } from '../../common/api.js';
-import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../../grpc/methods.js';
-import { unused } from './batched-call.js';
+import { Queue } from '../../../base/collections/queue.ts';
+import { QuorateDefinition } from '../../../proto/generated/quorate/v1/quorate.ts';
+import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
+import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.ts';
+import type { ClientStream } from '../../../transport/transport.ts';
+import type { Account } from '../../admission/client-memory.ts';
+import type { Api } from '../../common/api.ts';
+import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../../grpc/methods.ts';
+import { unused } from './batched-call.ts';
 
 /** Serves a `ClientStream` as a call of Batch until it ends. Closes the stream at once if none of
  * the APIs is Quorate's.

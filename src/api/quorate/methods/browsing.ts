@@ -5,17 +5,17 @@
  * fails only its call.
  */
 
-import type { Clock } from '../../../base/clock.js';
-import { frameBytesMax, keyBytesMax } from '../../../base/limits.js';
-import type { Log } from '../../../base/log.js';
-import { type ByteText, byteText, textBytes } from '../../../base/text/byte-text.js';
-import { type GrpcError, GrpcFailure, statusCode } from '../../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../../proto/protobuf.js';
-import type { ReplicaApi, StateView } from '../../../replica/api.js';
-import type { Authorizer } from '../../auth/authorizer.js';
-import { type Handler, principalOf, type Rule } from '../../auth/guarded-calls.js';
-import { type Call, whileOpen } from '../../grpc/methods.js';
-import { type BatchTraits, badRequest, failure, manyRows, orFail } from '../calls.js';
+import type { Clock } from '../../../base/clock.ts';
+import { frameBytesMax, keyBytesMax } from '../../../base/limits.ts';
+import type { Log } from '../../../base/log.ts';
+import { type ByteText, byteText, textBytes } from '../../../base/text/byte-text.ts';
+import { type GrpcError, GrpcFailure, statusCode } from '../../../proto/grpc/grpc-status.ts';
+import type { Writable } from '../../../proto/protobuf.ts';
+import type { ReplicaApi, StateView } from '../../../replica/api.ts';
+import type { Authorizer } from '../../auth/authorizer.ts';
+import { type Handler, principalOf, type Rule } from '../../auth/guarded-calls.ts';
+import { type Call, whileOpen } from '../../grpc/methods.ts';
+import { type BatchTraits, badRequest, failure, manyRows, orFail } from '../calls.ts';
 
 /** The most rows in one page of a listing or search. */
 export const rowsMax = 200;

@@ -2,20 +2,20 @@
  * The methods about the cluster itself, for operators.
  */
 
-import { joinBytes } from '../../../base/encoding/join-bytes.js';
+import { joinBytes } from '../../../base/encoding/join-bytes.ts';
 import type {
   OperatorMethod,
   OperatorRequest,
   OperatorResponse,
-} from '../../../proto/client/operator-methods.js';
-import type { LogRead } from '../../../replica/api.js';
-import { action, toChangeMembers, toWrite } from '../../../state/commands/auth-commands.js';
-import { noKeys } from '../../../state/commands/built-commands.js';
-import { encodeEntry } from '../../../storage/codecs/entry-codec.js';
-import { denialOf, principalOf } from '../../auth/guarded-calls.js';
-import { type Backend, statusFor } from '../../common/api.js';
-import { type Call, whileOpen } from '../../grpc/methods.js';
-import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from '../calls.js';
+} from '../../../proto/client/operator-methods.ts';
+import type { LogRead } from '../../../replica/api.ts';
+import { action, toChangeMembers, toWrite } from '../../../state/commands/auth-commands.ts';
+import { noKeys } from '../../../state/commands/built-commands.ts';
+import { encodeEntry } from '../../../storage/codecs/entry-codec.ts';
+import { denialOf, principalOf } from '../../auth/guarded-calls.ts';
+import { type Backend, statusFor } from '../../common/api.ts';
+import { type Call, whileOpen } from '../../grpc/methods.ts';
+import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from '../calls.ts';
 
 /** Returns a link to the web console; null: the console is off.
  * @param hasToken the link contains a token that logs in as root */

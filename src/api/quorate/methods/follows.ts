@@ -7,21 +7,21 @@
  * responses.
  */
 
-import { type ErrorInfo, readNotWanted } from '../../../base/errors.js';
-import type { Permit, Semaphore } from '../../../base/semaphore.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded } from '../../../proto/protobuf.js';
+import { type ErrorInfo, readNotWanted } from '../../../base/errors.ts';
+import type { Permit, Semaphore } from '../../../base/semaphore.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded } from '../../../proto/protobuf.ts';
 import type {
   Outcome,
   PrefixCursor,
   PrefixRead,
   RecordsRead,
   ReplicaApi,
-} from '../../../replica/api.js';
-import { Reservation } from '../../admission/client-memory.js';
-import { type Call, isFull } from '../../grpc/methods.js';
-import { spareBytes } from '../batch/batch-memory.js';
-import { grpcError, queuedBytesMax } from '../calls.js';
+} from '../../../replica/api.ts';
+import { Reservation } from '../../admission/client-memory.ts';
+import { type Call, isFull } from '../../grpc/methods.ts';
+import { spareBytes } from '../batch/batch-memory.ts';
+import { grpcError, queuedBytesMax } from '../calls.ts';
 
 /** Maximum number of follows of one connection that read at once. A client may come from a lost
  * server with a thousand follows, and the reads of other clients should not wait behind them

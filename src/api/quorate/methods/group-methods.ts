@@ -3,22 +3,22 @@
  * received. Source: docs/adr/0022.
  */
 
-import type { Timer } from '../../../base/clock.js';
-import type { GroupState } from '../../../base/data.js';
-import { leaseIdOf64 } from '../../../base/lease-id.js';
-import { recordKeyBytesMax } from '../../../base/limits.js';
-import { type Permit, Semaphore } from '../../../base/semaphore.js';
-import type { StreamRecord } from '../../../proto/client/client-messages.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import { toUseLease } from '../../../state/commands/auth-commands.js';
-import { toConsume, type UntaggedCommand } from '../../../state/commands/built-commands.js';
-import type { Reply } from '../../../state/commands/commands.js';
-import type { Consume } from '../../../state/commands/group-commands.js';
-import { firstVersion } from '../../../state/versions.js';
-import { smallMessageBytes } from '../../admission/client-memory.js';
-import { checkWhileWaiting, sessionOf } from '../../auth/guarded-calls.js';
-import { type Backend, replyOf } from '../../common/api.js';
-import { type Call, replyDropped, whileOpen } from '../../grpc/methods.js';
+import type { Timer } from '../../../base/clock.ts';
+import type { GroupState } from '../../../base/data.ts';
+import { leaseIdOf64 } from '../../../base/lease-id.ts';
+import { recordKeyBytesMax } from '../../../base/limits.ts';
+import { type Permit, Semaphore } from '../../../base/semaphore.ts';
+import type { StreamRecord } from '../../../proto/client/client-messages.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import { toUseLease } from '../../../state/commands/auth-commands.ts';
+import { toConsume, type UntaggedCommand } from '../../../state/commands/built-commands.ts';
+import type { Reply } from '../../../state/commands/commands.ts';
+import type { Consume } from '../../../state/commands/group-commands.ts';
+import { firstVersion } from '../../../state/versions.ts';
+import { smallMessageBytes } from '../../admission/client-memory.ts';
+import { checkWhileWaiting, sessionOf } from '../../auth/guarded-calls.ts';
+import { type Backend, replyOf } from '../../common/api.ts';
+import { type Call, replyDropped, whileOpen } from '../../grpc/methods.ts';
 import {
   consistencyOf,
   expect,
@@ -29,9 +29,9 @@ import {
   shortText,
   whileServing,
   writing,
-} from '../calls.js';
-import { consumerOf } from './operations.js';
-import { streamOf, toReadStream } from './stream-methods.js';
+} from '../calls.ts';
+import { consumerOf } from './operations.ts';
+import { streamOf, toReadStream } from './stream-methods.ts';
 
 /** No more records are added to a response of Receive with this many bytes. gRPC's clients accept
  * 4 MiB by default. */

@@ -2,13 +2,13 @@
  * The methods that read and write keys.
  */
 
-import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../../base/data.js';
-import { QuorateError } from '../../../base/errors.js';
-import { keyAnswerBytesMax, keysAnsweredMax } from '../../../base/limits.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import { type Decoded, type Writable, withEncoded } from '../../../proto/protobuf.js';
-import type { KeysRead } from '../../../replica/api.js';
-import { toRead } from '../../../state/commands/auth-commands.js';
+import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../../base/data.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../../base/limits.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import { type Decoded, type Writable, withEncoded } from '../../../proto/protobuf.ts';
+import type { KeysRead } from '../../../replica/api.ts';
+import { toRead } from '../../../state/commands/auth-commands.ts';
 import {
   conditional,
   fenced,
@@ -16,18 +16,18 @@ import {
   keyAfter,
   needOf,
   resultOf,
-} from '../../../state/commands/built-commands.js';
-import { compareBytes } from '../../../state/commands/byte-order.js';
-import type { Reply } from '../../../state/commands/commands.js';
+} from '../../../state/commands/built-commands.ts';
+import { compareBytes } from '../../../state/commands/byte-order.ts';
+import type { Reply } from '../../../state/commands/commands.ts';
 import {
   encodedAs,
   isReadOnly,
   type KeyFields,
   type RangeOp,
   sequentialKey,
-} from '../../../state/commands/key-commands.js';
-import { type Backend, replyOf } from '../../common/api.js';
-import { whileOpen } from '../../grpc/methods.js';
+} from '../../../state/commands/key-commands.ts';
+import { type Backend, replyOf } from '../../common/api.ts';
+import { whileOpen } from '../../grpc/methods.ts';
 import {
   badRequest,
   claimOf,
@@ -41,8 +41,8 @@ import {
   otherWrite,
   replyWith,
   writing,
-} from '../calls.js';
-import { keyValueOf, type Operations, rangeOf, txnResponse } from './operations.js';
+} from '../calls.ts';
+import { keyValueOf, type Operations, rangeOf, txnResponse } from './operations.ts';
 
 /** The default size of a response with several keys, bytes. gRPC's clients accept 4 MiB by
  * default. */

@@ -6,15 +6,15 @@
  * Invariant: the search pauses after each step, and takes at most 2 % of a server's time.
  */
 
-import type { Clock } from '../../../base/clock.js';
-import { waitAtMost } from '../../../base/node-clock.js';
-import { type ByteText, textBytes, utf8Text } from '../../../base/text/byte-text.js';
-import { decodeUtf8 } from '../../../base/text/utf8.js';
-import type { TopResponse_LargePrefix } from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Outcome, ReplicaApi, StreamsListed } from '../../../replica/api.js';
-import { totalsOf } from '../../../state/zookeeper/znode.js';
-import { heaviest, isDirectory, prefixesOf } from './prefixes.js';
-import { Slices } from './slices.js';
+import type { Clock } from '../../../base/clock.ts';
+import { waitAtMost } from '../../../base/node-clock.ts';
+import { type ByteText, textBytes, utf8Text } from '../../../base/text/byte-text.ts';
+import { decodeUtf8 } from '../../../base/text/utf8.ts';
+import type { TopResponse_LargePrefix } from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Outcome, ReplicaApi, StreamsListed } from '../../../replica/api.ts';
+import { totalsOf } from '../../../state/zookeeper/znode.ts';
+import { heaviest, isDirectory, prefixesOf } from './prefixes.ts';
+import { Slices } from './slices.ts';
 
 /** How many names are sampled, at equal distances in bytes. A prefix with less than 1 % of the
  * bytes may be missed. */

@@ -2,15 +2,15 @@
  * The methods about leases.
  */
 
-import { type LeaseId, leaseIdOf64, leaseNotFound } from '../../../base/lease-id.js';
-import { leasesPerCommandMax, leaseTtlMillisDefault } from '../../../base/limits.js';
-import type { LeaseStatus } from '../../../proto/client/client-messages.js';
-import type { LeasesListed } from '../../../replica/api.js';
-import { toUseLease } from '../../../state/commands/auth-commands.js';
-import type { Reply } from '../../../state/commands/commands.js';
-import { denialOf, principalOf } from '../../auth/guarded-calls.js';
-import { type Backend, replyOf } from '../../common/api.js';
-import { type Call, whileOpen } from '../../grpc/methods.js';
+import { type LeaseId, leaseIdOf64, leaseNotFound } from '../../../base/lease-id.ts';
+import { leasesPerCommandMax, leaseTtlMillisDefault } from '../../../base/limits.ts';
+import type { LeaseStatus } from '../../../proto/client/client-messages.ts';
+import type { LeasesListed } from '../../../replica/api.ts';
+import { toUseLease } from '../../../state/commands/auth-commands.ts';
+import type { Reply } from '../../../state/commands/commands.ts';
+import { denialOf, principalOf } from '../../auth/guarded-calls.ts';
+import { type Backend, replyOf } from '../../common/api.ts';
+import { type Call, whileOpen } from '../../grpc/methods.ts';
 import {
   badRequest,
   consistencyOf,
@@ -20,7 +20,7 @@ import {
   manyRows,
   orFail,
   writing,
-} from '../calls.js';
+} from '../calls.ts';
 
 /** The handlers of the methods about leases, by method name. */
 export function leaseMethods(backend: Backend) {

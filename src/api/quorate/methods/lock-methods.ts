@@ -8,33 +8,33 @@
  * queue agree on n. Source: the recipes of ZooKeeper; docs/adr/0021.
  */
 
-import type { Timer } from '../../../base/clock.js';
-import type { KeyRange, KeyResult, KeyValue } from '../../../base/data.js';
-import type { ErrorInfo } from '../../../base/errors.js';
-import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.js';
-import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../../base/limits.js';
-import { byteText } from '../../../base/text/byte-text.js';
-import { isOneLine } from '../../../base/text/one-line.js';
-import { utf8Bytes, utf8Length } from '../../../base/text/utf8.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded } from '../../../proto/protobuf.js';
-import { type Need, toRead, toWrite } from '../../../state/commands/auth-commands.js';
+import type { Timer } from '../../../base/clock.ts';
+import type { KeyRange, KeyResult, KeyValue } from '../../../base/data.ts';
+import type { ErrorInfo } from '../../../base/errors.ts';
+import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.ts';
+import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../../base/limits.ts';
+import { byteText } from '../../../base/text/byte-text.ts';
+import { isOneLine } from '../../../base/text/one-line.ts';
+import { utf8Bytes, utf8Length } from '../../../base/text/utf8.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded } from '../../../proto/protobuf.ts';
+import { type Need, toRead, toWrite } from '../../../state/commands/auth-commands.ts';
 import {
   fenced,
   fenceLost,
   prefixEnd,
   wholeRange,
-} from '../../../state/commands/built-commands.js';
-import type { Reply } from '../../../state/commands/commands.js';
+} from '../../../state/commands/built-commands.ts';
+import type { Reply } from '../../../state/commands/commands.ts';
 import {
   type Claim,
   type Compare,
   type KeyOp,
   sequentialKey,
   type TxnOp,
-} from '../../../state/commands/key-commands.js';
-import { checkWhileWaiting, sessionOf } from '../../auth/guarded-calls.js';
-import { type Backend, replyOf } from '../../common/api.js';
+} from '../../../state/commands/key-commands.ts';
+import { checkWhileWaiting, sessionOf } from '../../auth/guarded-calls.ts';
+import { type Backend, replyOf } from '../../common/api.ts';
 import {
   etcdQueueOf,
   etcdSuffixOf,
@@ -42,9 +42,9 @@ import {
   LockTurn,
   mayBeQueued,
   type QueueEntry,
-} from '../../common/lock-turn.js';
-import { type Leader, observeLeader, readLeader } from '../../common/queue-leader.js';
-import { type Call, whileOpen } from '../../grpc/methods.js';
+} from '../../common/lock-turn.ts';
+import { type Leader, observeLeader, readLeader } from '../../common/queue-leader.ts';
+import { type Call, whileOpen } from '../../grpc/methods.ts';
 import {
   badRequest,
   claimOf,
@@ -59,8 +59,8 @@ import {
   shortText,
   whileServing,
   writing,
-} from '../calls.js';
-import { keyValueOf } from './operations.js';
+} from '../calls.ts';
+import { keyValueOf } from './operations.ts';
 
 type Kind = 'lock' | 'election';
 

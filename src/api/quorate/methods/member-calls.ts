@@ -6,9 +6,9 @@
  * do not check it.
  */
 
-import { WireError } from '../../../base/encoding/wire-error.js';
-import type { ApiMethod } from '../../../proto/client/api.js';
-import type { MissingServer } from '../../../proto/generated/quorate/v1/quorate.js';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import type { ApiMethod } from '../../../proto/client/api.ts';
+import type { MissingServer } from '../../../proto/generated/quorate/v1/quorate.ts';
 import {
   type Decoded,
   decodeCopying,
@@ -16,8 +16,8 @@ import {
   type MessageType,
   ProtobufError,
   type Writable,
-} from '../../../proto/protobuf.js';
-import type { Outcome, ReplicaApi } from '../../../replica/api.js';
+} from '../../../proto/protobuf.ts';
+import type { Outcome, ReplicaApi } from '../../../replica/api.ts';
 
 /** The responses of all members to one call, and the members that have not answered. */
 export interface MemberAnswers<Response> {

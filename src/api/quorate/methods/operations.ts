@@ -3,12 +3,12 @@
  * means the same alone and in a transaction.
  */
 
-import { unreachable } from '../../../base/assert.js';
-import type { KeyRange, KeyResult, KeyValue, TxnResult } from '../../../base/data.js';
-import { leaseIdOf64 } from '../../../base/lease-id.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../../proto/protobuf.js';
-import { prefixEnd } from '../../../state/commands/built-commands.js';
+import { unreachable } from '../../../base/assert.ts';
+import type { KeyRange, KeyResult, KeyValue, TxnResult } from '../../../base/data.ts';
+import { leaseIdOf64 } from '../../../base/lease-id.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded, Writable } from '../../../proto/protobuf.ts';
+import { prefixEnd } from '../../../state/commands/built-commands.ts';
 import type {
   AddOp,
   AppendOp,
@@ -18,8 +18,8 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../state/commands/key-commands.js';
-import { badRequest, claimOf, failure, oneOf } from '../calls.js';
+} from '../../../state/commands/key-commands.ts';
+import { badRequest, claimOf, failure, oneOf } from '../calls.ts';
 
 /** The name of the stream for requests that name no stream. */
 export const defaultStream = 'log';

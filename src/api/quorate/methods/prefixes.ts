@@ -3,8 +3,8 @@
  * worth a row in a list. A name without a separator at its end stands only for itself.
  */
 
-import { nameBytesKept } from '../../../base/metrics/activity.js';
-import { type ByteText, byteText } from '../../../base/text/byte-text.js';
+import { nameBytesKept } from '../../../base/metrics/activity.ts';
+import { type ByteText, byteText } from '../../../base/text/byte-text.ts';
 
 /** The most slashes in a prefix that `quorate top` reports. Kubernetes' keys have up to five. */
 const depthMax = 8;

@@ -2,8 +2,8 @@
  * Lets long reads pause, as background work of the scheduler.
  */
 
-import type { Clock } from '../../../base/clock.js';
-import { Lane } from '../../../base/scheduler.js';
+import type { Clock } from '../../../base/clock.ts';
+import { Lane } from '../../../base/scheduler.ts';
 
 /** How much work is done between two reads of the clock, in bytes. Each item adds `itemBytes` to
  * its own size. */

@@ -2,22 +2,22 @@
  * The methods about streams of records.
  */
 
-import { Queue } from '../../../base/collections/queue.js';
-import type { SameStream, StreamState } from '../../../base/data.js';
-import { batchRecordsMax, recordKeyBytesMax, streamsListedMax } from '../../../base/limits.js';
-import { Semaphore } from '../../../base/semaphore.js';
-import type { ReadRange } from '../../../proto/client/client-messages.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import { catchFailure } from '../../../proto/grpc/grpc-status.js';
-import type { Decoded } from '../../../proto/protobuf.js';
-import type { RecordsRead, StreamsListed } from '../../../replica/api.js';
-import { type Need, named, toRead } from '../../../state/commands/auth-commands.js';
-import { needOf, prefixed, type UntaggedCommand } from '../../../state/commands/built-commands.js';
-import type { Reply, StreamChange } from '../../../state/commands/commands.js';
-import { firstVersion } from '../../../state/versions.js';
-import { denialOf, sessionOf } from '../../auth/guarded-calls.js';
-import { type Backend, replyOf } from '../../common/api.js';
-import { type Call, type MessageReceiver, whileOpen } from '../../grpc/methods.js';
+import { Queue } from '../../../base/collections/queue.ts';
+import type { SameStream, StreamState } from '../../../base/data.ts';
+import { batchRecordsMax, recordKeyBytesMax, streamsListedMax } from '../../../base/limits.ts';
+import { Semaphore } from '../../../base/semaphore.ts';
+import type { ReadRange } from '../../../proto/client/client-messages.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import { catchFailure } from '../../../proto/grpc/grpc-status.ts';
+import type { Decoded } from '../../../proto/protobuf.ts';
+import type { RecordsRead, StreamsListed } from '../../../replica/api.ts';
+import { type Need, named, toRead } from '../../../state/commands/auth-commands.ts';
+import { needOf, prefixed, type UntaggedCommand } from '../../../state/commands/built-commands.ts';
+import type { Reply, StreamChange } from '../../../state/commands/commands.ts';
+import { firstVersion } from '../../../state/versions.ts';
+import { denialOf, sessionOf } from '../../auth/guarded-calls.ts';
+import { type Backend, replyOf } from '../../common/api.ts';
+import { type Call, type MessageReceiver, whileOpen } from '../../grpc/methods.ts';
 import {
   badRequest,
   consistencyOf,
@@ -32,9 +32,9 @@ import {
   shortText,
   whileServing,
   writing,
-} from '../calls.js';
-import { PrefixFollow, readingMax, StreamFollow } from './follows.js';
-import { defaultStream, type Operations } from './operations.js';
+} from '../calls.ts';
+import { PrefixFollow, readingMax, StreamFollow } from './follows.ts';
+import { defaultStream, type Operations } from './operations.ts';
 
 type AppendRequest = Decoded<v1.AppendRequest>;
 

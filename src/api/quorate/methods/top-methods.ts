@@ -7,24 +7,24 @@
  * could list.
  */
 
-import type { Timer } from '../../../base/clock.js';
-import { addressBytesMax } from '../../../base/encoding/address-list.js';
-import { nameBytesMax } from '../../../base/encoding/text-limits.js';
-import { topRowsDefault, topRowsMax } from '../../../base/limits.js';
-import { Activity, periodMillis } from '../../../base/metrics/activity.js';
-import { byteText, textBytes } from '../../../base/text/byte-text.js';
-import * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded } from '../../../proto/protobuf.js';
-import { principalOf } from '../../auth/guarded-calls.js';
-import type { Backend } from '../../common/api.js';
-import { badRequest, failure, type Methods, oneOf, shortText } from '../calls.js';
-import { type BrowsingDeps, browsing, type View } from './browsing.js';
-import { LargestPrefixes } from './largest-prefixes.js';
-import { type MemberAnswers, memberCall } from './member-calls.js';
-import { heaviest, mostSpecific, prefixesOf } from './prefixes.js';
-import { Slices } from './slices.js';
-import { topReport, topWeights } from './top-report.js';
-import { znodeVisibility } from './znode-methods.js';
+import type { Timer } from '../../../base/clock.ts';
+import { addressBytesMax } from '../../../base/encoding/address-list.ts';
+import { nameBytesMax } from '../../../base/encoding/text-limits.ts';
+import { topRowsDefault, topRowsMax } from '../../../base/limits.ts';
+import { Activity, periodMillis } from '../../../base/metrics/activity.ts';
+import { byteText, textBytes } from '../../../base/text/byte-text.ts';
+import * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded } from '../../../proto/protobuf.ts';
+import { principalOf } from '../../auth/guarded-calls.ts';
+import type { Backend } from '../../common/api.ts';
+import { badRequest, failure, type Methods, oneOf, shortText } from '../calls.ts';
+import { type BrowsingDeps, browsing, type View } from './browsing.ts';
+import { LargestPrefixes } from './largest-prefixes.ts';
+import { type MemberAnswers, memberCall } from './member-calls.ts';
+import { heaviest, mostSpecific, prefixesOf } from './prefixes.ts';
+import { Slices } from './slices.ts';
+import { topReport, topWeights } from './top-report.ts';
+import { znodeVisibility } from './znode-methods.ts';
 
 const { top, disconnectClient } = v1.QuorateDefinition.methods;
 

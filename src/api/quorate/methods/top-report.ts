@@ -5,15 +5,15 @@
  * Invariant: the report fits into a message between servers, whatever the clients do.
  */
 
-import { topRowsMax } from '../../../base/limits.js';
-import type { Activity, ClientMeter, Counts, KeptRequest } from '../../../base/metrics/activity.js';
-import { byteText, textBytes } from '../../../base/text/byte-text.js';
+import { topRowsMax } from '../../../base/limits.ts';
+import type { Activity, ClientMeter, Counts, KeptRequest } from '../../../base/metrics/activity.ts';
+import { byteText, textBytes } from '../../../base/text/byte-text.ts';
 import type {
   TopResponse_BusyPrefix as BusyPrefix,
   TopResponse_Client as Client,
   TopResponse,
-} from '../../../proto/generated/quorate/v1/quorate.js';
-import { heaviest, prefixesOf } from './prefixes.js';
+} from '../../../proto/generated/quorate/v1/quorate.ts';
+import { heaviest, prefixesOf } from './prefixes.ts';
 
 /** The longest user name in a report, characters. Longer names are cut. */
 const userCharsMax = 64;

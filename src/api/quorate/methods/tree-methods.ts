@@ -4,15 +4,15 @@
  * Invariant: the work for one response does not depend on the number of keys.
  */
 
-import { type ByteText, byteText } from '../../../base/text/byte-text.js';
-import { excerpt, finderOf } from '../../../base/text/excerpts.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import { type Need, toRead } from '../../../state/commands/auth-commands.js';
-import { prefixEnd } from '../../../state/commands/built-commands.js';
-import { badRequest, type Methods } from '../calls.js';
-import { type BrowsingDeps, browsing, nameOf, rowsMax, type View } from './browsing.js';
-import { Slices } from './slices.js';
-import { type TreeNode, type Walk, znodeDirectory, znodeWalk } from './znode-methods.js';
+import { type ByteText, byteText } from '../../../base/text/byte-text.ts';
+import { excerpt, finderOf } from '../../../base/text/excerpts.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import { type Need, toRead } from '../../../state/commands/auth-commands.ts';
+import { prefixEnd } from '../../../state/commands/built-commands.ts';
+import { badRequest, type Methods } from '../calls.ts';
+import { type BrowsingDeps, browsing, nameOf, rowsMax, type View } from './browsing.ts';
+import { Slices } from './slices.ts';
+import { type TreeNode, type Walk, znodeDirectory, znodeWalk } from './znode-methods.ts';
 
 /** After this time a search answers with the hits that it has so far, milliseconds. */
 const scanMillis = 100;

@@ -2,10 +2,10 @@
  * The methods about users and roles. Invariant: no password enters the log, only its hash.
  */
 
-import { loginBytesMax, passwordBytesMax } from '../../../base/limits.js';
-import { utf8Length } from '../../../base/text/utf8.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded } from '../../../proto/protobuf.js';
+import { loginBytesMax, passwordBytesMax } from '../../../base/limits.ts';
+import { utf8Length } from '../../../base/text/utf8.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded } from '../../../proto/protobuf.ts';
 import {
   type AuthChange,
   authErrorMessages,
@@ -13,11 +13,11 @@ import {
   isPasswordHash,
   type NameRange,
   spaces,
-} from '../../../state/commands/auth-commands.js';
-import { wrongPassword } from '../../auth/authorizer.js';
-import type { LoginResult } from '../../auth/logins.js';
-import type { Backend } from '../../common/api.js';
-import { whileOpen } from '../../grpc/methods.js';
+} from '../../../state/commands/auth-commands.ts';
+import { wrongPassword } from '../../auth/authorizer.ts';
+import type { LoginResult } from '../../auth/logins.ts';
+import type { Backend } from '../../common/api.ts';
+import { whileOpen } from '../../grpc/methods.ts';
 import {
   badRequest,
   expect,
@@ -27,7 +27,7 @@ import {
   orFail,
   shortText,
   writing,
-} from '../calls.js';
+} from '../calls.ts';
 
 type Change = NonNullable<Decoded<v1.ChangeAuthRequest>['change']>;
 

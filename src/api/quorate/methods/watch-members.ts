@@ -5,10 +5,10 @@
  * Invariant: a client that does not read gets only the newest list when it reads again.
  */
 
-import { forRemote } from '../../../proto/client/remote-view.js';
-import type { Backend } from '../../common/api.js';
-import { isFull } from '../../grpc/methods.js';
-import { grpcError, type Methods, queuedBytesMax } from '../calls.js';
+import { forRemote } from '../../../proto/client/remote-view.ts';
+import type { Backend } from '../../common/api.ts';
+import { isFull } from '../../grpc/methods.ts';
+import { grpcError, type Methods, queuedBytesMax } from '../calls.ts';
 
 /** The handler of the method WatchMembers. */
 export function watchMembersMethod({ replica: { roster } }: Backend): Methods['watchMembers'] {

@@ -5,16 +5,16 @@
  * Invariant: each message but the first promises that all earlier revisions were sent.
  */
 
-import type { Timer } from '../../../base/clock.js';
-import type { ErrorInfo } from '../../../base/errors.js';
-import type { WatchRow } from '../../../proto/client/client-messages.js';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded } from '../../../proto/protobuf.js';
-import type { ClientWatches, KeysRead, WatchListener } from '../../../replica/api.js';
-import { toRead } from '../../../state/commands/auth-commands.js';
-import { noKeys } from '../../../state/commands/built-commands.js';
-import type { Backend } from '../../common/api.js';
-import { type Call, isFull } from '../../grpc/methods.js';
+import type { Timer } from '../../../base/clock.ts';
+import type { ErrorInfo } from '../../../base/errors.ts';
+import type { WatchRow } from '../../../proto/client/client-messages.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded } from '../../../proto/protobuf.ts';
+import type { ClientWatches, KeysRead, WatchListener } from '../../../replica/api.ts';
+import { toRead } from '../../../state/commands/auth-commands.ts';
+import { noKeys } from '../../../state/commands/built-commands.ts';
+import type { Backend } from '../../common/api.ts';
+import { type Call, isFull } from '../../grpc/methods.ts';
 import {
   grpcError,
   type Methods,
@@ -23,8 +23,8 @@ import {
   perConnection,
   queuedBytesMax,
   whileServing,
-} from '../calls.js';
-import { keyValueOf, rangeOf } from './operations.js';
+} from '../calls.ts';
+import { keyValueOf, rangeOf } from './operations.ts';
 
 /** The shortest time between two progress reports, milliseconds: `least`, plus `each` for every
  * watch of the connection. */

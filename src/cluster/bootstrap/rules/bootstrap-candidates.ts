@@ -7,8 +7,8 @@
  * choice only ensures that servers that can agree do agree.
  */
 
-import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.js';
-import { byPeerId } from './bootstrap-record.js';
+import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.ts';
+import { byPeerId } from './bootstrap-record.ts';
 
 /** A server without a cluster, and the servers that it sees. */
 export interface Candidate extends BootstrapMember {

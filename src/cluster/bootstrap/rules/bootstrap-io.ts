@@ -6,9 +6,9 @@
  * `written`, `renewed` and `joined`.
  */
 
-import type { PeerAddresses } from '../../../base/encoding/address-list.js';
-import type { BootstrapMember, SignedBootstrap } from '../../../proto/peer/bootstrap-record.js';
-import type { LogBase } from '../../../raft/types.js';
+import type { PeerAddresses } from '../../../base/encoding/address-list.ts';
+import type { BootstrapMember, SignedBootstrap } from '../../../proto/peer/bootstrap-record.ts';
+import type { LogBase } from '../../../raft/types.ts';
 
 /** The options of a bootstrap, and what is on this server's disk. */
 export interface BootstrapOptions {

@@ -7,16 +7,16 @@
  * indexes that later become members' ids (docs/adr/0004).
  */
 
-import type { Signer } from '../../../base/signer.js';
-import { fromHex, toHex } from '../../../base/text/hex.js';
-import { utf8Bytes } from '../../../base/text/utf8.js';
+import type { Signer } from '../../../base/signer.ts';
+import { fromHex, toHex } from '../../../base/text/hex.ts';
+import { utf8Bytes } from '../../../base/text/utf8.ts';
 import type {
   BootstrapMember,
   BootstrapRecord,
   BootstrapSignature,
   SignedBootstrap,
-} from '../../../proto/peer/bootstrap-record.js';
-import type { LogBase, MemberInfo } from '../../../raft/types.js';
+} from '../../../proto/peer/bootstrap-record.ts';
+import type { LogBase, MemberInfo } from '../../../raft/types.ts';
 
 /** Returns the SHA-256 of bytes, in hex. Passed in, because pure code may not import Node's
  * crypto. */

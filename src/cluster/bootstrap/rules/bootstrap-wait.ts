@@ -3,9 +3,9 @@
  * another server, correct an option, or give up a record that can no longer be completed.
  */
 
-import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.js';
-import { namesTwice } from './bootstrap-candidates.js';
-import type { HeldRecord, SeenServer, Sighting } from './bootstrap-io.js';
+import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.ts';
+import { namesTwice } from './bootstrap-candidates.ts';
+import type { HeldRecord, SeenServer, Sighting } from './bootstrap-io.ts';
 
 /** What a server knows about its bootstrap and its peers, from which the reason to wait follows. */
 export interface Waiting {

@@ -18,14 +18,14 @@
  * because that signature may be on its way.
  */
 
-import { assert, unreachable } from '../../../base/assert.js';
-import type { Signer } from '../../../base/signer.js';
+import { assert, unreachable } from '../../../base/assert.ts';
+import type { Signer } from '../../../base/signer.ts';
 import type {
   BootstrapMember,
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../proto/peer/bootstrap-record.js';
-import { type Candidate, chosenBootstrapMembers, keyOf } from './bootstrap-candidates.js';
+} from '../../../proto/peer/bootstrap-record.ts';
+import { type Candidate, chosenBootstrapMembers, keyOf } from './bootstrap-candidates.ts';
 import type {
   BootstrapInput,
   BootstrapOptions,
@@ -33,7 +33,7 @@ import type {
   HeldRecord,
   SeenServer,
   Sighting,
-} from './bootstrap-io.js';
+} from './bootstrap-io.ts';
 import {
   bootstrapBase,
   bootstrapMemberId,
@@ -45,9 +45,9 @@ import {
   mergedSignatures,
   signRecord,
   validateRecord,
-} from './bootstrap-record.js';
-import { bootstrapWait } from './bootstrap-wait.js';
-import { isSetOf, makeSameSet, type Naming } from './named-peers.js';
+} from './bootstrap-record.ts';
+import { bootstrapWait } from './bootstrap-wait.ts';
+import { isSetOf, makeSameSet, type Naming } from './named-peers.ts';
 
 /** The cryptographic functions of a bootstrap. Both are synchronous and have no side effects. */
 export interface BootstrapDeps {

@@ -16,7 +16,7 @@ import {
   clusterRelations,
   type StartupState,
   startupStates,
-} from '../../../transport/messages/discovery-answers.js';
+} from '../../../transport/messages/discovery-answers.ts';
 
 /** Whether an answer to a discovery query comes from a server that is in no cluster. */
 export function isStartupState(answer: ClusterRelation | StartupState): answer is StartupState {

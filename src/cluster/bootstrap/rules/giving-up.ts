@@ -6,7 +6,7 @@
  * it created alone, unless that cluster was used before its start, or it has LEADER.
  */
 
-import { precedes, type ServerName } from './first-start.js';
+import { precedes, type ServerName } from './first-start.ts';
 
 /** What the command of a server says about other servers. */
 export interface StartCommand {

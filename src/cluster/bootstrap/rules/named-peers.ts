@@ -6,7 +6,7 @@
  * cluster that the others do not see.
  */
 
-import type { PeerAddresses } from '../../../base/encoding/address-list.js';
+import type { PeerAddresses } from '../../../base/encoding/address-list.ts';
 
 /** A server, and the others that answer at its PEERS, each with the addresses that lead to it. */
 export interface Naming {

@@ -7,8 +7,8 @@
  * voter has a more advanced log: that log may contain committed entries that are missing here.
  */
 
-import { isVoter, voteResult } from '../../../raft/configuration/quorum.js';
-import type { Configuration, Index, MemberId, MemberInfo, Term } from '../../../raft/types.js';
+import { isVoter, voteResult } from '../../../raft/configuration/quorum.ts';
+import type { Configuration, Index, MemberId, MemberInfo, Term } from '../../../raft/types.ts';
 
 /** The term and the index of the last entry of a Raft log. */
 export interface LogEnd {

@@ -15,8 +15,8 @@
  * Source: docs/adr/0032.
  */
 
-import { utf8Bytes } from '../../../base/text/utf8.js';
-import type { RestoredReport } from '../../../transport/messages/handshake.js';
+import { utf8Bytes } from '../../../base/text/utf8.ts';
+import type { RestoredReport } from '../../../transport/messages/handshake.ts';
 
 /** Hexadecimal digits at the end of a restored cluster's id that identify its backup. */
 const backupDigits = 24;

@@ -17,7 +17,7 @@
  * own contact. Source: SWIM (2002), 4.2; Lifeguard (2018), 4.2.
  */
 
-import type { MembershipUpdate } from '../../../transport/messages/member-record.js';
+import type { MembershipUpdate } from '../../../transport/messages/member-record.ts';
 
 /** The SWIM state of a member. `left`: the member shut down normally. `unknown`: it has published
  * no record as a member yet. */

@@ -8,7 +8,7 @@
  * Source: Dadgar, Phillips, Currey: Lifeguard (2018), 4.1; the steps are memberlist's.
  */
 
-import { localHealthMax } from '../../../transport/messages/member-record.js';
+import { localHealthMax } from '../../../transport/messages/member-record.ts';
 
 /** The delay of the event loop that adds one point to the local health score, milliseconds: as long
  * as a probe waits for a direct answer. */

@@ -8,8 +8,8 @@
  * member, and no vote depends on it.
  */
 
-import type { MemberInfo } from '../../../raft/types.js';
-import type { MemberRecord, SignedRecord } from '../../../transport/messages/member-record.js';
+import type { MemberInfo } from '../../../raft/types.ts';
+import type { MemberRecord, SignedRecord } from '../../../transport/messages/member-record.ts';
 
 /** The most records of servers that are not members: new servers, and peers with invented keys. */
 export const unknownPeersMax = 64;

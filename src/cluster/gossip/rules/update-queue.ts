@@ -7,7 +7,7 @@
  * the same subject. Nothing is sent more than `timesMax` times. Source: SWIM (2002), 4.1.
  */
 
-import type { MembershipUpdate, SignedRecord } from '../../../transport/messages/member-record.js';
+import type { MembershipUpdate, SignedRecord } from '../../../transport/messages/member-record.ts';
 
 /** The most items that wait to be gossiped. Beyond this limit, the item that was sent most often is
  * dropped. */

@@ -6,12 +6,12 @@
  * configuration, so they are made one at a time, and two drains cannot count on the same majority.
  */
 
-import type { MemberId } from '../../../raft/types.js';
-import type { RequestStep } from './leaving.js';
-import { isCatchingUp, isDrained, isInService, isUp } from './member-health.js';
-import { nameOf, namesOf, type PlannerInput, rest } from './plan.js';
-import { tolerated } from './tolerance.js';
-import { bestVoters } from './voters.js';
+import type { MemberId } from '../../../raft/types.ts';
+import type { RequestStep } from './leaving.ts';
+import { isCatchingUp, isDrained, isInService, isUp } from './member-health.ts';
+import { nameOf, namesOf, type PlannerInput, rest } from './plan.ts';
+import { tolerated } from './tolerance.ts';
+import { bestVoters } from './voters.ts';
 
 /** Why these members must not stop now; null: a majority of healthy voters would remain. */
 export function whyNotStop(input: PlannerInput, stopping: readonly MemberId[]): string | null {

@@ -7,10 +7,10 @@
  * says that it may. Source: docs/adr/0009 and 0016.
  */
 
-import { formatDuration } from '../../../base/text/units.js';
-import type { MemberId } from '../../../raft/types.js';
-import { evictionReason } from '../../../state/cluster/may-rejoin.js';
-import { planLeave } from './leaving.js';
+import { formatDuration } from '../../../base/text/units.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
+import { planLeave } from './leaving.ts';
 import {
   deathText,
   hasSuccessor,
@@ -20,9 +20,9 @@ import {
   isUp,
   problemOf,
   whyPaused,
-} from './member-health.js';
-import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
-import { checked } from './quorums.js';
+} from './member-health.ts';
+import { nameOf, type Plan, type PlannerInput, rest } from './plan.ts';
+import { checked } from './quorums.ts';
 
 /** Plans the eviction of one learner that is dead or stuck; null: no learner is to be evicted. */
 export function evictLearner(input: PlannerInput): Plan | null {

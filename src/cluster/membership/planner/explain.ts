@@ -3,16 +3,16 @@
  * leader carries out. It decides nothing.
  */
 
-import type { PlanReport, QuorumReport } from '../../../proto/client/client-messages.js';
-import type { MemberChange, MemberId } from '../../../raft/types.js';
-import { successorOf } from './leadership.js';
-import { planLeave } from './leaving.js';
-import { isUp, sharedNames, symptomsOf } from './member-health.js';
-import { nameOf, namesOf, type Plan, type PlannerInput } from './plan.js';
-import { plan } from './planner.js';
-import { sureOf, votersAfter } from './quorums.js';
-import { tolerated } from './tolerance.js';
-import { failureOf, survivalOf } from './voter-reasons.js';
+import type { PlanReport, QuorumReport } from '../../../proto/client/client-messages.ts';
+import type { MemberChange, MemberId } from '../../../raft/types.ts';
+import { successorOf } from './leadership.ts';
+import { planLeave } from './leaving.ts';
+import { isUp, sharedNames, symptomsOf } from './member-health.ts';
+import { nameOf, namesOf, type Plan, type PlannerInput } from './plan.ts';
+import { plan } from './planner.ts';
+import { sureOf, votersAfter } from './quorums.ts';
+import { tolerated } from './tolerance.ts';
+import { failureOf, survivalOf } from './voter-reasons.ts';
 
 /** The Raft term and the configuration that a plan belongs to. */
 export interface PlanContext {

@@ -3,8 +3,8 @@
  * state.
  */
 
-import { hasCaughtUp, isNearEnd, isReplica, problemOf } from './member-health.js';
-import type { PlannerInput } from './plan.js';
+import { hasCaughtUp, isNearEnd, isReplica, problemOf } from './member-health.ts';
+import type { PlannerInput } from './plan.ts';
 
 /**
  * Whether few enough learners are catching up for another server to join. A learner that has died

@@ -9,7 +9,7 @@
  * Source: Raft thesis 3.10; docs/adr/0010.
  */
 
-import type { MemberId } from '../../../raft/types.js';
+import type { MemberId } from '../../../raft/types.ts';
 import {
   isDrained,
   isLagging,
@@ -18,9 +18,9 @@ import {
   isStopping,
   isUp,
   problemOf,
-} from './member-health.js';
-import { bestOf } from './placement.js';
-import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.js';
+} from './member-health.ts';
+import { bestOf } from './placement.ts';
+import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.ts';
 
 /** A voter is clearly faster if it saves this share of the leader's round trip to a majority, and
  * at least this many milliseconds. Smaller differences also come from load. */

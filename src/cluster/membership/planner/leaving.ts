@@ -8,14 +8,14 @@
  * operator forces it.
  */
 
-import type { MemberChange, MemberId } from '../../../raft/types.js';
-import { isFittestLeader } from './leadership.js';
-import { isDead, isDrained, isEligible, isReplica, isUp } from './member-health.js';
-import { nameOf, namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
-import { defaultPolicy } from './policy.js';
-import { checked, mayStay, votersAfter, votersLeast } from './quorums.js';
-import { tolerated } from './tolerance.js';
-import { bestAmong } from './voters.js';
+import type { MemberChange, MemberId } from '../../../raft/types.ts';
+import { isFittestLeader } from './leadership.ts';
+import { isDead, isDrained, isEligible, isReplica, isUp } from './member-health.ts';
+import { nameOf, namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.ts';
+import { defaultPolicy } from './policy.ts';
+import { checked, mayStay, votersAfter, votersLeast } from './quorums.ts';
+import { tolerated } from './tolerance.ts';
+import { bestAmong } from './voters.ts';
 
 /** A request to remove a member. */
 export interface LeaveRequest {

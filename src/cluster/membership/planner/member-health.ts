@@ -10,11 +10,11 @@
  * Source: docs/adr/0009 and 0010.
  */
 
-import { formatDuration } from '../../../base/text/units.js';
-import type { Problem } from '../../../proto/client/problems.js';
-import type { MemberId, MemberInfo } from '../../../raft/types.js';
-import { type MemberView, nameOf, type PlannerInput } from './plan.js';
-import type { Location } from './tolerance.js';
+import { formatDuration } from '../../../base/text/units.ts';
+import type { Problem } from '../../../proto/client/problems.ts';
+import type { MemberId, MemberInfo } from '../../../raft/types.ts';
+import { type MemberView, nameOf, type PlannerInput } from './plan.ts';
+import type { Location } from './tolerance.ts';
 
 /** A member is in a crash loop if it has crashed `crashes` times within `deadAfters` times the
  * policy's `dead-after`, by default a minute. An upgrade, even with one retry, stays below this. */

@@ -6,8 +6,8 @@
  * stays. So the changes end when the members no longer change. Source: docs/adr/0010.
  */
 
-import type { MemberId } from '../../../raft/types.js';
-import { groupSizes, type Location, toleranceOf } from './tolerance.js';
+import type { MemberId } from '../../../raft/types.ts';
+import { groupSizes, type Location, toleranceOf } from './tolerance.ts';
 
 /** A voter, or a standby (a learner that has caught up) that could become a voter. */
 export interface Candidate extends Location {

@@ -4,9 +4,9 @@
  * the input. Every duration is measured by the leader's monotonic clock.
  */
 
-import type { Configuration, Index, MemberChange, MemberId } from '../../../raft/types.js';
-import type { MemberRecord } from '../../../transport/messages/member-record.js';
-import type { MembershipPolicy } from './policy.js';
+import type { Configuration, Index, MemberChange, MemberId } from '../../../raft/types.ts';
+import type { MemberRecord } from '../../../transport/messages/member-record.ts';
+import type { MembershipPolicy } from './policy.ts';
 
 /** A member's state according to gossip; `unknown`: no information yet. */
 export type GossipHealth = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';

@@ -7,10 +7,10 @@
  * towards the best leader among them (leadership.ts). Source: docs/adr/0010.
  */
 
-import { evictFull, evictLearner } from './eviction.js';
-import { handOver, placeLeader } from './leadership.js';
-import { type Plan, type PlannerInput, rest } from './plan.js';
-import { keepsVote, placeVoters } from './voters.js';
+import { evictFull, evictLearner } from './eviction.ts';
+import { handOver, placeLeader } from './leadership.ts';
+import { type Plan, type PlannerInput, rest } from './plan.ts';
+import { keepsVote, placeVoters } from './voters.ts';
 
 /** The planner's rules, in the order in which they are tried: the rule that improves safety soonest
  * comes first. */

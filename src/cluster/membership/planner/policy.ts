@@ -7,8 +7,8 @@
  * fewer than its minimum.
  */
 
-import { containerSetting, keyHistorySetting } from '../../../base/limits.js';
-import { formatDuration, mebibyte, parseDuration, parseSize } from '../../../base/text/units.js';
+import { containerSetting, keyHistorySetting } from '../../../base/limits.ts';
+import { formatDuration, mebibyte, parseDuration, parseSize } from '../../../base/text/units.ts';
 
 /** The operator's settings for the number of voters, failure handling and the leader's
  * placement. */

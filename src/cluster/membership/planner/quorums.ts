@@ -9,10 +9,10 @@
  * Source: Raft thesis 4.3; docs/adr/0004.
  */
 
-import type { Configuration, MemberChange, MemberId } from '../../../raft/types.js';
-import { isLagging, isUp } from './member-health.js';
-import { type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
-import { tolerated } from './tolerance.js';
+import type { Configuration, MemberChange, MemberId } from '../../../raft/types.ts';
+import { isLagging, isUp } from './member-health.ts';
+import { type PlannerInput, type Rest, rest, type WantedChange } from './plan.ts';
+import { tolerated } from './tolerance.ts';
 
 /** The largest odd number that is at most `count`; 0 for none. */
 export function oddAtMost(count: number): number {

@@ -8,11 +8,11 @@
  * only for a member that leaves for good, and the last voter stays. Source: docs/adr/0010.
  */
 
-import type { Index, MemberChange, MemberId } from '../../../raft/types.js';
-import { evictionReason } from '../../../state/cluster/may-rejoin.js';
-import { whyNotStop } from './draining.js';
-import { handOver, transferTo } from './leadership.js';
-import { checkedWithDrains } from './leaving.js';
+import type { Index, MemberChange, MemberId } from '../../../raft/types.ts';
+import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
+import { whyNotStop } from './draining.ts';
+import { handOver, transferTo } from './leadership.ts';
+import { checkedWithDrains } from './leaving.ts';
 import {
   isDrained,
   isEligible,
@@ -22,17 +22,17 @@ import {
   isUp,
   problemOf,
   saysGone,
-} from './member-health.js';
-import { subsets } from './placement.js';
+} from './member-health.ts';
+import { subsets } from './placement.ts';
 import {
   nameOf,
   namesOf,
   type PlannerInput,
   type WantedChange,
   type WantedTransfer,
-} from './plan.js';
-import { mayStay } from './quorums.js';
-import { bestAmong } from './voters.js';
+} from './plan.ts';
+import { mayStay } from './quorums.ts';
+import { bestAmong } from './voters.ts';
 
 /** How long a stop waits for a learner that is about to be fit for a vote, milliseconds. A new
  * leader, or a learner that was just admitted, needs a few round trips, or a second under load. */

@@ -2,9 +2,9 @@
  * Says in plain words why the votes move, or why they stay. It decides nothing.
  */
 
-import { formatDuration } from '../../../base/text/units.js';
-import { toleranceText } from '../../../proto/client/tolerance-text.js';
-import type { MemberChange, MemberId } from '../../../raft/types.js';
+import { formatDuration } from '../../../base/text/units.ts';
+import { toleranceText } from '../../../proto/client/tolerance-text.ts';
+import type { MemberChange, MemberId } from '../../../raft/types.ts';
 import {
   deathText,
   hasSuccessor,
@@ -17,11 +17,11 @@ import {
   locationOf,
   problemText,
   whyPaused,
-} from './member-health.js';
-import type { Voters } from './placement.js';
-import { nameOf, namesOf, type PlannerInput } from './plan.js';
-import { hasWrongVoterCount, oddAtMost, votersAfter, votersLeast } from './quorums.js';
-import { toleranceOf, tolerated } from './tolerance.js';
+} from './member-health.ts';
+import type { Voters } from './placement.ts';
+import { nameOf, namesOf, type PlannerInput } from './plan.ts';
+import { hasWrongVoterCount, oddAtMost, votersAfter, votersLeast } from './quorums.ts';
+import { toleranceOf, tolerated } from './tolerance.ts';
 
 /** Why a voter cannot be counted on, as a phrase that follows its name; null: it can be counted
  * on. */

@@ -12,10 +12,10 @@
  * Source: Raft thesis 4.2.1, 4.2.2 and 4.4; docs/adr/0009 and 0010.
  */
 
-import { oneLine } from '../../../base/text/one-line.js';
-import type { MemberChange, MemberId } from '../../../raft/types.js';
-import { evictionReason } from '../../../state/cluster/may-rejoin.js';
-import { lastingObstacleOf, leadRankOf, obstacleText, transferTo } from './leadership.js';
+import { oneLine } from '../../../base/text/one-line.ts';
+import type { MemberChange, MemberId } from '../../../raft/types.ts';
+import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
+import { lastingObstacleOf, leadRankOf, obstacleText, transferTo } from './leadership.ts';
 import {
   hasSuccessor,
   isCatchingUp,
@@ -33,7 +33,7 @@ import {
   locationOf,
   problemOf,
   whyPaused,
-} from './member-health.js';
+} from './member-health.ts';
 import {
   bestOf,
   type Candidate,
@@ -44,10 +44,10 @@ import {
   shortlist,
   subsets,
   type Voters,
-} from './placement.js';
-import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
-import { hasWrongVoterCount, mayStay, oddAtMost, quorumError, votersLeast } from './quorums.js';
-import { gainOf, reasonOf, whyNoChange } from './voter-reasons.js';
+} from './placement.ts';
+import { nameOf, type Plan, type PlannerInput, rest } from './plan.ts';
+import { hasWrongVoterCount, mayStay, oddAtMost, quorumError, votersLeast } from './quorums.ts';
+import { gainOf, reasonOf, whyNoChange } from './voter-reasons.ts';
 
 /** The longest reason for a change, bytes: half of what a configuration may hold. Only the longest
  * names and zones get near the limit. */

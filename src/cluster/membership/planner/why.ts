@@ -3,10 +3,10 @@
  * same checks as the planner and decides nothing.
  */
 
-import { formatDuration, mebibyte } from '../../../base/text/units.js';
-import type { WhyReport } from '../../../proto/client/client-messages.js';
-import type { MemberId } from '../../../raft/types.js';
-import { obstacleText } from './leadership.js';
+import { formatDuration, mebibyte } from '../../../base/text/units.ts';
+import type { WhyReport } from '../../../proto/client/client-messages.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import { obstacleText } from './leadership.ts';
 import {
   isDead,
   isDrained,
@@ -17,9 +17,9 @@ import {
   sharedNames,
   waitMillisOf,
   witnesses,
-} from './member-health.js';
-import { type MemberView, nameOf, type PlannerInput } from './plan.js';
-import { plan } from './planner.js';
+} from './member-health.ts';
+import { type MemberView, nameOf, type PlannerInput } from './plan.ts';
+import { plan } from './planner.ts';
 
 /**
  * Explains the state of a member to an operator.

@@ -13,16 +13,16 @@ import { createHash, type Hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { ByteReader } from '../../../base/encoding/byte-reader.js';
-import { ByteWriter } from '../../../base/encoding/byte-writer.js';
-import { bytes, decode, record, union, type Variants } from '../../../base/encoding/format.js';
-import { packRow } from '../../../base/encoding/packed-rows.js';
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { QuorateError } from '../../../base/errors.js';
-import { frameBytesMax } from '../../../base/limits.js';
-import { rowFormats } from '../../../state/formats.js';
-import { StateChunks } from '../../../state/snapshots/state-codec.js';
-import type { StateRow } from '../../../state/snapshots/state-rows.js';
+import { ByteReader } from '../../../base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../../base/encoding/byte-writer.ts';
+import { bytes, decode, record, union, type Variants } from '../../../base/encoding/format.ts';
+import { packRow } from '../../../base/encoding/packed-rows.ts';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import { frameBytesMax } from '../../../base/limits.ts';
+import { rowFormats } from '../../../state/formats.ts';
+import { StateChunks } from '../../../state/snapshots/state-codec.ts';
+import type { StateRow } from '../../../state/snapshots/state-rows.ts';
 import {
   type BackupEntries,
   backupFile,
@@ -31,12 +31,12 @@ import {
   decodeBackupEnd,
   decodeBackupEntries,
   encodeBackup,
-} from '../../../storage/backup/backup-format.js';
-import { decodeSnapshotHeader } from '../../../storage/codecs/snapshot-codec.js';
-import { promised } from '../../../storage/disk/disk-errors.js';
-import { NodeDisk } from '../../../storage/disk/node-disk.js';
-import { type Output, writeOutput } from '../../../storage/offline/output-file.js';
-import { encodeSnapshot } from '../../../storage/snapshots/snapshot-files.js';
+} from '../../../storage/backup/backup-format.ts';
+import { decodeSnapshotHeader } from '../../../storage/codecs/snapshot-codec.ts';
+import { promised } from '../../../storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../storage/disk/node-disk.ts';
+import { type Output, writeOutput } from '../../../storage/offline/output-file.ts';
+import { encodeSnapshot } from '../../../storage/snapshots/snapshot-files.ts';
 import {
   type FramedFile,
   frameHeadBytes,
@@ -47,9 +47,9 @@ import {
   readFrameHead,
   snapshotCounts,
   snapshotFile,
-} from '../../../storage/snapshots/snapshot-format.js';
-import { admitAny, readSnapshot } from '../../../storage/snapshots/snapshot-reader.js';
-import type { MigrationProgress } from '../migration.js';
+} from '../../../storage/snapshots/snapshot-format.ts';
+import { admitAny, readSnapshot } from '../../../storage/snapshots/snapshot-reader.ts';
+import type { MigrationProgress } from '../migration.ts';
 
 /** The format in the preamble of an old file. */
 export const oldFileFormat = 2;

@@ -9,12 +9,12 @@
  */
 
 import * as fs from 'node:fs';
-import { hasCode, QuorateError } from '../../../base/errors.js';
-import { StoreDamageError } from '../../../base/store.js';
-import { syncDirectory } from '../../../storage/store/store-files.js';
-import type { Migration, MigrationProgress } from '../migration.js';
-import { convertBackup, convertSnapshot, oldFileFormat } from './framed-files.js';
-import { convertStore } from './store.js';
+import { hasCode, QuorateError } from '../../../base/errors.ts';
+import { StoreDamageError } from '../../../base/store.ts';
+import { syncDirectory } from '../../../storage/store/store-files.ts';
+import type { Migration, MigrationProgress } from '../migration.ts';
+import { convertBackup, convertSnapshot, oldFileFormat } from './framed-files.ts';
+import { convertStore } from './store.ts';
 
 /** Migrates data directories and backups of format 9. */
 export const fromFormat9: Migration = {

@@ -10,37 +10,37 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { pageBytes } from '../../../base/encoding/packed-pages.js';
-import { QuorateError } from '../../../base/errors.js';
-import { StoreDamageError } from '../../../base/store.js';
-import { mebibyte } from '../../../base/text/units.js';
-import { isOutOfSpace } from '../../../storage/disk/disk.js';
-import { addonPath } from '../../../storage/store/addon-path.js';
-import { type LmdbFile, loadAddon } from '../../../storage/store/lmdb-file.js';
-import { checkPages } from '../../../storage/store/lmdb-pages.js';
+import { pageBytes } from '../../../base/encoding/packed-pages.ts';
+import { QuorateError } from '../../../base/errors.ts';
+import { StoreDamageError } from '../../../base/store.ts';
+import { mebibyte } from '../../../base/text/units.ts';
+import { isOutOfSpace } from '../../../storage/disk/disk.ts';
+import { addonPath } from '../../../storage/store/addon-path.ts';
+import { type LmdbFile, loadAddon } from '../../../storage/store/lmdb-file.ts';
+import { checkPages } from '../../../storage/store/lmdb-pages.ts';
 import {
   checksumOf,
   RecordCursor,
   recordKind,
   totalsKey,
-} from '../../../storage/store/record-cursor.js';
+} from '../../../storage/store/record-cursor.ts';
 import {
   addTo,
   isSameTally,
   readTotals,
   walkRecords,
-} from '../../../storage/store/record-totals.js';
-import { changeRecords } from '../../../storage/store/record-writer.js';
-import { storeError, toThrow } from '../../../storage/store/store-error.js';
+} from '../../../storage/store/record-totals.ts';
+import { changeRecords } from '../../../storage/store/record-writer.ts';
+import { storeError, toThrow } from '../../../storage/store/store-error.ts';
 import {
   createNewFile,
   currentFile,
   fileBytesMax,
   openToRead,
   publish,
-} from '../../../storage/store/store-files.js';
-import { freeBytesAt } from '../../data-directory/log-aside.js';
-import type { MigrationProgress } from '../migration.js';
+} from '../../../storage/store/store-files.ts';
+import { freeBytesAt } from '../../data-directory/log-aside.ts';
+import type { MigrationProgress } from '../migration.ts';
 
 /** How much is read or copied in one turn of the event loop, bytes. That takes some tens of
  * milliseconds, so the lock of the directory stays alive and signals are heard. */

@@ -9,15 +9,15 @@
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clock } from '../../../base/clock.js';
-import { hasCode } from '../../../base/errors.js';
-import { nodeClock } from '../../../base/node-clock.js';
-import { formatSize, mebibyte } from '../../../base/text/units.js';
-import { saveByCommand } from '../../../server/backup/commands.js';
-import { temporaryPath } from '../../temporary-path.js';
-import type { BackupSummary } from '../backup.js';
-import { withDeadline } from './retrying-store.js';
-import { Shipper, type ShipperDeps, type ShippingPlan } from './shipper.js';
+import type { Clock } from '../../../base/clock.ts';
+import { hasCode } from '../../../base/errors.ts';
+import { nodeClock } from '../../../base/node-clock.ts';
+import { formatSize, mebibyte } from '../../../base/text/units.ts';
+import { saveByCommand } from '../../../server/backup/commands.ts';
+import { temporaryPath } from '../../temporary-path.ts';
+import type { BackupSummary } from '../backup.ts';
+import { withDeadline } from './retrying-store.ts';
+import { Shipper, type ShipperDeps, type ShippingPlan } from './shipper.ts';
 
 /** The time between two uploads of the log, milliseconds. Of the promised 5 seconds until a write
  * is backed up, this leaves 3 for the upload or for a new leader. A shorter time would cost more

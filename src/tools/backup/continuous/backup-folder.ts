@@ -19,12 +19,12 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { invalidInput, QuorateError } from '../../../base/errors.js';
-import type { Entry, Index } from '../../../raft/types.js';
-import { type BackupKeys, readBackupKeys } from '../../../server/backup/backup-keys.js';
-import { decodeEntries, encodeEntry } from '../../../storage/codecs/entry-codec.js';
-import { DirectoryStore, type ObjectStore, temporaryPattern } from './object-store.js';
-import { RetryingStore } from './retrying-store.js';
+import { invalidInput, QuorateError } from '../../../base/errors.ts';
+import type { Entry, Index } from '../../../raft/types.ts';
+import { type BackupKeys, readBackupKeys } from '../../../server/backup/backup-keys.ts';
+import { decodeEntries, encodeEntry } from '../../../storage/codecs/entry-codec.ts';
+import { DirectoryStore, type ObjectStore, temporaryPattern } from './object-store.ts';
+import { RetryingStore } from './retrying-store.ts';
 
 /** A moment in the history of a cluster. */
 export interface LogPoint {
@@ -95,7 +95,7 @@ export class BackupFolder {
     const location = given.replace(/(?<=[^:/])\/+$/, '');
     const keys = keyFile === undefined ? null : await readBackupKeys(keyFile);
     const store = location.startsWith('s3://')
-      ? new (await import('./s3-store.js')).S3Store(location)
+      ? new (await import('./s3-store.ts')).S3Store(location)
       : new DirectoryStore(location);
     return new BackupFolder(location, new RetryingStore(store, { location, patience }), keys);
   }

@@ -7,11 +7,11 @@
  * the check began.
  */
 
-import type { Index } from '../../../raft/types.js';
-import type { AgentReport } from '../../../server/backup/commands.js';
-import { type BackupFolder, endOfLog, type StoredFile } from './backup-folder.js';
-import { readEnd } from './recorded-end.js';
-import { tryWriting } from './write-once.js';
+import type { Index } from '../../../raft/types.ts';
+import type { AgentReport } from '../../../server/backup/commands.ts';
+import { type BackupFolder, endOfLog, type StoredFile } from './backup-folder.ts';
+import { readEnd } from './recorded-end.ts';
+import { tryWriting } from './write-once.ts';
 
 /** What a shipper believes to be in its folder. */
 export interface Shipped {

@@ -8,10 +8,10 @@
  */
 
 import * as v from 'valibot';
-import { counter, parseJson } from '../../../base/encoding/schemas.js';
-import { unlessThrown } from '../../../base/errors.js';
-import type { Index } from '../../../raft/types.js';
-import { type BackupFolder, endOfLog, type StoredFile } from './backup-folder.js';
+import { counter, parseJson } from '../../../base/encoding/schemas.ts';
+import { unlessThrown } from '../../../base/errors.ts';
+import type { Index } from '../../../raft/types.ts';
+import { type BackupFolder, endOfLog, type StoredFile } from './backup-folder.ts';
 
 /** The name of the record in a cluster's folder. */
 export const endName = 'end.json';

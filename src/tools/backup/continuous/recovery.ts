@@ -10,34 +10,34 @@
 import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
-import { hasCode, invalidInput, QuorateError } from '../../../base/errors.js';
-import { type Store, StoreDamageError } from '../../../base/store.js';
-import { mebibyte } from '../../../base/text/units.js';
-import type { Entry, Index } from '../../../raft/types.js';
-import { temporaryNameFor } from '../../../server/backup/commands.js';
-import { migrateBackup } from '../../../server/migrations/migrate-backup.js';
-import { decodeCommand } from '../../../state/commands/command-codec.js';
-import type { Machine } from '../../../state/machine.js';
-import { machineVersions } from '../../../state/versions.js';
-import { promised } from '../../../storage/disk/disk-errors.js';
-import { temporaryPath } from '../../temporary-path.js';
-import { withStoreIn } from '../../temporary-store.js';
-import { type BackupSummary, countsOf, readWhole } from '../backup.js';
+import { hasCode, invalidInput, QuorateError } from '../../../base/errors.ts';
+import { type Store, StoreDamageError } from '../../../base/store.ts';
+import { mebibyte } from '../../../base/text/units.ts';
+import type { Entry, Index } from '../../../raft/types.ts';
+import { temporaryNameFor } from '../../../server/backup/commands.ts';
+import { migrateBackup } from '../../../server/migrations/migrate-backup.ts';
+import { decodeCommand } from '../../../state/commands/command-codec.ts';
+import type { Machine } from '../../../state/machine.ts';
+import { machineVersions } from '../../../state/versions.ts';
+import { promised } from '../../../storage/disk/disk-errors.ts';
+import { temporaryPath } from '../../temporary-path.ts';
+import { withStoreIn } from '../../temporary-store.ts';
+import { type BackupSummary, countsOf, readWhole } from '../backup.ts';
 import {
   checkArguments,
   type RestoreArguments,
   type RestoredCluster,
   restoreFrom,
   sourceOf,
-} from '../restore-backup.js';
+} from '../restore-backup.ts';
 import {
   type BackupFolder,
   continues,
   decodeLog,
   endOfLog,
   type StoredFile,
-} from './backup-folder.js';
-import { endName, logsAfter, type RecordedEnd, readEnd } from './recorded-end.js';
+} from './backup-folder.ts';
+import { endName, logsAfter, type RecordedEnd, readEnd } from './recorded-end.ts';
 
 /** The maximum number of log files that are downloaded at once. Most files are small, so round
  * trips dominate the time. After a large file there are fewer downloads, which together take about

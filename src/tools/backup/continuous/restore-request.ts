@@ -10,20 +10,20 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
-import { parseJson } from '../../../base/encoding/schemas.js';
-import { invalidInput, unlessThrown } from '../../../base/errors.js';
-import { randomHex } from '../../../server/data-directory/bootstrap.js';
-import { directoryAt, lockStopped } from '../../../server/data-directory/directory-access.js';
-import { peekIdentity } from '../../../server/migrations/migrate-directory.js';
-import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
-import type { BackupFolder } from './backup-folder.js';
+import { parseJson } from '../../../base/encoding/schemas.ts';
+import { invalidInput, unlessThrown } from '../../../base/errors.ts';
+import { randomHex } from '../../../server/data-directory/bootstrap.ts';
+import { directoryAt, lockStopped } from '../../../server/data-directory/directory-access.ts';
+import { peekIdentity } from '../../../server/migrations/migrate-directory.ts';
+import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.ts';
+import type { BackupFolder } from './backup-folder.ts';
 import {
   onlyCluster,
   type RecoveryListener,
   type RecoveryTarget,
   restoreToPoint,
-} from './recovery.js';
-import { writeOnce } from './write-once.js';
+} from './recovery.ts';
+import { writeOnce } from './write-once.ts';
 
 /** The content of the file by which a server claims a restore request. */
 const claimSchema = v.object({

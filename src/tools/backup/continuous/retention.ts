@@ -4,8 +4,8 @@
  * Invariant: the last full backup before the retention period stays, and all files after it.
  */
 
-import { futureBackupMillisMax } from '../../../base/limits.js';
-import type { BackupFolder, LogPoint } from './backup-folder.js';
+import { futureBackupMillisMax } from '../../../base/limits.ts';
+import type { BackupFolder, LogPoint } from './backup-folder.ts';
 
 /** How often full backups are taken, and how long they are kept. */
 export interface Schedule {

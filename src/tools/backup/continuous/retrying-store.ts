@@ -10,14 +10,14 @@
 import { randomInt } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { Backoff, withJitter } from '../../../base/backoff.js';
-import type { Clock } from '../../../base/clock.js';
-import { hasCode, QuorateError } from '../../../base/errors.js';
-import { nodeClock } from '../../../base/node-clock.js';
-import { Rng } from '../../../base/rng.js';
-import { mebibyte } from '../../../base/text/units.js';
-import type { ObjectStore } from './object-store.js';
-import { type FailureKind, failureText, kindOf } from './store-failures.js';
+import { Backoff, withJitter } from '../../../base/backoff.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { hasCode, QuorateError } from '../../../base/errors.ts';
+import { nodeClock } from '../../../base/node-clock.ts';
+import { Rng } from '../../../base/rng.ts';
+import { mebibyte } from '../../../base/text/units.ts';
+import type { ObjectStore } from './object-store.ts';
+import { type FailureKind, failureText, kindOf } from './store-failures.ts';
 
 /** The longest time that a call may make no progress, milliseconds. An upload shows progress only
  * with each part of 16 MiB, and a disk shows none while it syncs. So an upload gets `perMebibyte`

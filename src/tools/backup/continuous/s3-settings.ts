@@ -6,8 +6,8 @@
 
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
 import { getProfileName, loadSharedConfigFiles } from '@smithy/core/config';
-import { fileErrorText } from '../../../transport/network/file-errors.js';
-import { loadSmallFile } from '../../../transport/network/small-file.js';
+import { fileErrorText } from '../../../transport/network/file-errors.ts';
+import { loadSmallFile } from '../../../transport/network/small-file.ts';
 
 export interface S3Settings {
   readonly region: string;

@@ -12,9 +12,9 @@ import * as https from 'node:https';
 import { Readable } from 'node:stream';
 import * as s3 from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
-import type { ObjectStore, UploadControl } from './object-store.js';
-import { readS3Settings } from './s3-settings.js';
-import { IncompleteReplyError, statusOf } from './store-failures.js';
+import type { ObjectStore, UploadControl } from './object-store.ts';
+import { readS3Settings } from './s3-settings.ts';
+import { IncompleteReplyError, statusOf } from './store-failures.ts';
 
 /** A request fails if it cannot connect, or moves no byte, within this time, milliseconds. */
 const idleMillisMax = 10_000;

@@ -11,17 +11,17 @@
  */
 
 import { EventEmitter, once } from 'node:events';
-import { Backoff } from '../../../base/backoff.js';
-import { hasCode, QuorateError } from '../../../base/errors.js';
-import { futureBackupMillisMax } from '../../../base/limits.js';
-import { mebibyte } from '../../../base/text/units.js';
-import type { Entry, Index } from '../../../raft/types.js';
-import type { LogRead } from '../../../replica/api.js';
-import type { AgentReport } from '../../../server/backup/commands.js';
-import { type BackupFolder, endOfLog, type LogPoint, type StoredFile } from './backup-folder.js';
-import { FolderCheck } from './folder-check.js';
-import { type RecordedEnd, readEnd, recordEnd } from './recorded-end.js';
-import { deleteOld, type Schedule } from './retention.js';
+import { Backoff } from '../../../base/backoff.ts';
+import { hasCode, QuorateError } from '../../../base/errors.ts';
+import { futureBackupMillisMax } from '../../../base/limits.ts';
+import { mebibyte } from '../../../base/text/units.ts';
+import type { Entry, Index } from '../../../raft/types.ts';
+import type { LogRead } from '../../../replica/api.ts';
+import type { AgentReport } from '../../../server/backup/commands.ts';
+import { type BackupFolder, endOfLog, type LogPoint, type StoredFile } from './backup-folder.ts';
+import { FolderCheck } from './folder-check.ts';
+import { type RecordedEnd, readEnd, recordEnd } from './recorded-end.ts';
+import { deleteOld, type Schedule } from './retention.ts';
 
 /** An uploaded log file ends at about this size, bytes before compression. */
 const fileBytesMax = 8 * mebibyte;

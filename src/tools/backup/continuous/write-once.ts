@@ -8,8 +8,8 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { QuorateError } from '../../../base/errors.js';
-import type { BackupFolder } from './backup-folder.js';
+import { QuorateError } from '../../../base/errors.ts';
+import type { BackupFolder } from './backup-folder.ts';
 
 /** The pause between two looks at the flags, milliseconds. */
 const turnMillis = 1000;

@@ -7,10 +7,10 @@
  */
 
 import { createHash } from 'node:crypto';
-import { hostOf, isLoopbackHost, isWildcardHost } from '../../../base/encoding/addresses.js';
-import { invalidInput, QuorateError } from '../../../base/errors.js';
-import type { RawConfig } from '../../../server/settings/config.js';
-import { type Environment, type EtcdSettings, itemsOf, urlOf } from './etcd-settings.js';
+import { hostOf, isLoopbackHost, isWildcardHost } from '../../../base/encoding/addresses.ts';
+import { invalidInput, QuorateError } from '../../../base/errors.ts';
+import type { RawConfig } from '../../../server/settings/config.ts';
+import { type Environment, type EtcdSettings, itemsOf, urlOf } from './etcd-settings.ts';
 
 /** What is known of a start besides etcd's settings. */
 export interface EtcdStart {

@@ -5,11 +5,11 @@
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { type EtcdSummary, etcdSummary } from '../../../api/etcd/files/etcd-file.js';
-import { etcdStorage } from '../../../api/etcd/files/etcd-storage.js';
-import { toHex } from '../../../base/text/hex.js';
-import { type Reported, withSavedState } from '../../backup/backup.js';
-import { saveFile } from '../../backup/save-file.js';
+import { type EtcdSummary, etcdSummary } from '../../../api/etcd/files/etcd-file.ts';
+import { etcdStorage } from '../../../api/etcd/files/etcd-storage.ts';
+import { toHex } from '../../../base/text/hex.ts';
+import { type Reported, withSavedState } from '../../backup/backup.ts';
+import { saveFile } from '../../backup/save-file.ts';
 
 /** The summary of an exported etcd snapshot, with the number of streams, which the export leaves
  * out. */

@@ -9,13 +9,13 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
-import { invalidInput } from '../../../base/errors.js';
-import { commandBytesMax, txnOpsMax } from '../../../base/limits.js';
-import { oneLine } from '../../../base/text/one-line.js';
-import type { RawConfig } from '../../../server/settings/config.js';
-import { clusterFlags, type EtcdStart, listenAddressOf, urlsOf } from './etcd-cluster-flags.js';
-import { type EtcdSettings, itemsOf, millisOf } from './etcd-settings.js';
+import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.ts';
+import { invalidInput } from '../../../base/errors.ts';
+import { commandBytesMax, txnOpsMax } from '../../../base/limits.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import type { RawConfig } from '../../../server/settings/config.ts';
+import { clusterFlags, type EtcdStart, listenAddressOf, urlsOf } from './etcd-cluster-flags.ts';
+import { type EtcdSettings, itemsOf, millisOf } from './etcd-settings.ts';
 
 /** Quorate's settings, and warnings for the log. */
 export interface Translation {

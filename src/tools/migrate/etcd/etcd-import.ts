@@ -7,8 +7,8 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { BoltEntry } from '../../../api/etcd/files/bolt-format.js';
-import { BoltReader, isBoltFile } from '../../../api/etcd/files/bolt-reader.js';
+import type { BoltEntry } from '../../../api/etcd/files/bolt-format.ts';
+import { BoltReader, isBoltFile } from '../../../api/etcd/files/bolt-reader.ts';
 import {
   compactionNames,
   type EtcdSummary,
@@ -16,23 +16,23 @@ import {
   positionBytes,
   revisionOf,
   subRevisionOf,
-} from '../../../api/etcd/files/etcd-file.js';
-import { authBucketNames, authRowsOf } from '../../../api/etcd/files/etcd-users.js';
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { invalidInput, QuorateError } from '../../../base/errors.js';
-import { leaseIdOf64 } from '../../../base/lease-id.js';
-import { commandBytesMax, keyBytesMax } from '../../../base/limits.js';
-import { oneLine } from '../../../base/text/one-line.js';
-import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.js';
-import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
-import { decode, ProtobufError } from '../../../proto/protobuf.js';
-import { MachineImporting } from '../../../state/importing.js';
-import type { Machine } from '../../../state/machine.js';
-import { bumpedFloor, floorAt } from '../../../state/new-cluster.js';
-import { StateRowError } from '../../../state/snapshots/state-rows.js';
-import type { Reported } from '../../backup/backup.js';
-import { withTemporaryStore } from '../../temporary-store.js';
-import { ImportRows } from '../import-rows.js';
+} from '../../../api/etcd/files/etcd-file.ts';
+import { authBucketNames, authRowsOf } from '../../../api/etcd/files/etcd-users.ts';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import { invalidInput, QuorateError } from '../../../base/errors.ts';
+import { leaseIdOf64 } from '../../../base/lease-id.ts';
+import { commandBytesMax, keyBytesMax } from '../../../base/limits.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.ts';
+import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.ts';
+import { decode, ProtobufError } from '../../../proto/protobuf.ts';
+import { MachineImporting } from '../../../state/importing.ts';
+import type { Machine } from '../../../state/machine.ts';
+import { bumpedFloor, floorAt } from '../../../state/new-cluster.ts';
+import { StateRowError } from '../../../state/snapshots/state-rows.ts';
+import type { Reported } from '../../backup/backup.ts';
+import { withTemporaryStore } from '../../temporary-store.ts';
+import { ImportRows } from '../import-rows.ts';
 
 const hashBytes = 32;
 

@@ -5,9 +5,9 @@
  */
 
 import { createRequire } from 'node:module';
-import { invalidInput } from '../../../base/errors.js';
-import { parseDuration, parseSize } from '../../../base/text/units.js';
-import { readSmallFile, smallFileBytesMax } from '../../../transport/network/small-file.js';
+import { invalidInput } from '../../../base/errors.ts';
+import { parseDuration, parseSize } from '../../../base/text/units.ts';
+import { readSmallFile, smallFileBytesMax } from '../../../transport/network/small-file.ts';
 
 /** Environment variables by name. */
 export type Environment = Readonly<Record<string, string | undefined>>;

@@ -7,18 +7,18 @@
 
 import { once } from 'node:events';
 import * as http2 from 'node:http2';
-import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.js';
-import { allowsCleartext, cleartextError } from '../../../client/cleartext.js';
+import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.ts';
+import { allowsCleartext, cleartextError } from '../../../client/cleartext.ts';
 import {
   AuthenticateRequest,
   AuthenticateResponse,
-} from '../../../proto/generated/etcdserverpb/auth.js';
-import * as kv from '../../../proto/generated/etcdserverpb/kv.js';
-import * as lease from '../../../proto/generated/etcdserverpb/lease.js';
-import { MessageSplitter, prefixOf } from '../../../proto/grpc/message-splitter.js';
-import { decode, encode, type MessageType, type Writable } from '../../../proto/protobuf.js';
-import { staysOnThisHost } from '../../../transport/network/socket-path.js';
-import { readableMessage } from '../../../transport/network/tls-errors.js';
+} from '../../../proto/generated/etcdserverpb/auth.ts';
+import * as kv from '../../../proto/generated/etcdserverpb/kv.ts';
+import * as lease from '../../../proto/generated/etcdserverpb/lease.ts';
+import { MessageSplitter, prefixOf } from '../../../proto/grpc/message-splitter.ts';
+import { decode, encode, type MessageType, type Writable } from '../../../proto/protobuf.ts';
+import { staysOnThisHost } from '../../../transport/network/socket-path.ts';
+import { readableMessage } from '../../../transport/network/tls-errors.ts';
 
 /** The time limit of a call to etcd, milliseconds. etcd itself gives up after about 7 s, but a
  * large page of keys takes longer. */

@@ -7,14 +7,14 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { CommandError, hasCode } from '../../../base/errors.js';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../../base/limits.js';
-import { byteText } from '../../../base/text/byte-text.js';
-import { printable } from '../../../base/text/one-line.js';
-import type { Client } from '../../../client/client.js';
-import type { KeyAction } from '../../../client/types/key-shapes.js';
-import type { SourceKey } from './etcd-source.js';
+import { CommandError, hasCode } from '../../../base/errors.ts';
+import type { LeaseId } from '../../../base/lease-id.ts';
+import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../../base/limits.ts';
+import { byteText } from '../../../base/text/byte-text.ts';
+import { printable } from '../../../base/text/one-line.ts';
+import type { Client } from '../../../client/client.ts';
+import type { KeyAction } from '../../../client/types/key-shapes.ts';
+import type { SourceKey } from './etcd-source.ts';
 
 /** The maximum number of changes in one transaction, and of leases that are granted at once. */
 const batchOpsMax = 128;

@@ -8,16 +8,16 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { CommandError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
+import { CommandError } from '../../../base/errors.ts';
+import type { Client } from '../../../client/client.ts';
 import {
   EtcdSource,
   firstKey,
   type SourceAddress,
   SourceError,
   type SourceKey,
-} from './etcd-source.js';
-import { MirrorTarget } from './mirror-target.js';
+} from './etcd-source.ts';
+import { MirrorTarget } from './mirror-target.ts';
 
 /** The pause between two rounds of applying etcd's changes, or between two attempts to connect,
  * milliseconds. */

@@ -8,20 +8,20 @@
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { JuteWriter } from '../../../api/zookeeper/jute.js';
-import { writeAcl } from '../../../api/zookeeper/replies.js';
-import { invalidInput, QuorateError } from '../../../base/errors.js';
-import type { Machine } from '../../../state/machine.js';
-import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
-import type { Znode } from '../../../state/zookeeper/znode.js';
-import { configPath } from '../../../state/zookeeper/znode-path.js';
-import type { ReadableTree } from '../../../state/zookeeper/znodes.js';
-import { promised } from '../../../storage/disk/disk-errors.js';
-import { NodeDisk } from '../../../storage/disk/node-disk.js';
-import { giveName } from '../../../storage/segments/segment-files.js';
-import { type Reported, withSavedState } from '../../backup/backup.js';
-import { saveFile } from '../../backup/save-file.js';
-import { temporaryPath } from '../../temporary-path.js';
+import { JuteWriter } from '../../../api/zookeeper/jute.ts';
+import { writeAcl } from '../../../api/zookeeper/replies.ts';
+import { invalidInput, QuorateError } from '../../../base/errors.ts';
+import type { Machine } from '../../../state/machine.ts';
+import { floorAt, numbersBehind } from '../../../state/new-cluster.ts';
+import type { Znode } from '../../../state/zookeeper/znode.ts';
+import { configPath } from '../../../state/zookeeper/znode-path.ts';
+import type { ReadableTree } from '../../../state/zookeeper/znodes.ts';
+import { promised } from '../../../storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../storage/disk/node-disk.ts';
+import { giveName } from '../../../storage/segments/segment-files.ts';
+import { type Reported, withSavedState } from '../../backup/backup.ts';
+import { saveFile } from '../../backup/save-file.ts';
+import { temporaryPath } from '../../temporary-path.ts';
 import {
   adler32,
   fileHeader,
@@ -29,7 +29,7 @@ import {
   versionDirectory,
   type ZooKeeperSummary,
   zxidsPerEpoch,
-} from './zookeeper-files.js';
+} from './zookeeper-files.ts';
 
 /** The file is written in parts of about this size, bytes. */
 const partBytes = 1024 * 1024;

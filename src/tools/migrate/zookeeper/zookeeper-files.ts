@@ -10,15 +10,15 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { JuteReader } from '../../../api/zookeeper/jute.js';
-import { readAcl } from '../../../api/zookeeper/requests.js';
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { invalidInput } from '../../../base/errors.js';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { mebibyte } from '../../../base/text/units.js';
-import { permission } from '../../../state/zookeeper/acl.js';
-import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
-import type { StoredNode, StoredNodes } from './zookeeper-nodes.js';
+import { JuteReader } from '../../../api/zookeeper/jute.ts';
+import { readAcl } from '../../../api/zookeeper/requests.ts';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import { invalidInput } from '../../../base/errors.ts';
+import type { LeaseId } from '../../../base/lease-id.ts';
+import { mebibyte } from '../../../base/text/units.ts';
+import { permission } from '../../../state/zookeeper/acl.ts';
+import type { AclEntry } from '../../../state/zookeeper/znode-commands.ts';
+import type { StoredNode, StoredNodes } from './zookeeper-nodes.ts';
 
 /** The subdirectory of ZooKeeper's `dataDir` and `dataLogDir` that contains the files. */
 export const versionDirectory = 'version-2';

@@ -7,21 +7,21 @@
  */
 
 import { existsSync } from 'node:fs';
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { hasCode, invalidInput, QuorateError } from '../../../base/errors.js';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { commandBytesMax } from '../../../base/limits.js';
-import { oneLine } from '../../../base/text/one-line.js';
-import { MachineImporting } from '../../../state/importing.js';
-import type { Machine } from '../../../state/machine.js';
-import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
-import { StateRowError } from '../../../state/snapshots/state-rows.js';
-import { permission } from '../../../state/zookeeper/acl.js';
-import type { ImportedZnode } from '../../../state/zookeeper/znode-importing.js';
-import { ttlMillisMax } from '../../../state/zookeeper/znode-ops.js';
-import { configPath } from '../../../state/zookeeper/znode-path.js';
-import { passwordBytes } from '../../../state/zookeeper/znodes.js';
-import { ImportRows } from '../import-rows.js';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import { hasCode, invalidInput, QuorateError } from '../../../base/errors.ts';
+import type { LeaseId } from '../../../base/lease-id.ts';
+import { commandBytesMax } from '../../../base/limits.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { MachineImporting } from '../../../state/importing.ts';
+import type { Machine } from '../../../state/machine.ts';
+import { floorAt, numbersBehind } from '../../../state/new-cluster.ts';
+import { StateRowError } from '../../../state/snapshots/state-rows.ts';
+import { permission } from '../../../state/zookeeper/acl.ts';
+import type { ImportedZnode } from '../../../state/zookeeper/znode-importing.ts';
+import { ttlMillisMax } from '../../../state/zookeeper/znode-ops.ts';
+import { configPath } from '../../../state/zookeeper/znode-path.ts';
+import { passwordBytes } from '../../../state/zookeeper/znodes.ts';
+import { ImportRows } from '../import-rows.ts';
 import {
   filesOf,
   type NumberedFile,
@@ -32,9 +32,9 @@ import {
   specialOwner,
   type ZooKeeperSummary,
   zxidsPerEpoch,
-} from './zookeeper-files.js';
-import { type StoredNode, StoredNodes } from './zookeeper-nodes.js';
-import { Replay, readHeader } from './zookeeper-replay.js';
+} from './zookeeper-files.ts';
+import { type StoredNode, StoredNodes } from './zookeeper-nodes.ts';
+import { Replay, readHeader } from './zookeeper-replay.ts';
 
 /** Where the files of the ZooKeeper server are. */
 export interface ZooKeeperDirectories {

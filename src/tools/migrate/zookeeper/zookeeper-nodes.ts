@@ -5,12 +5,12 @@
  */
 
 import { deserialize, serialize } from 'node:v8';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.js';
-import { noValue, type Rows, rowsIn } from '../../../state/rows/rows.js';
-import { numberKey, withPrefix } from '../../../state/rows/tables.js';
-import type { ZnodeFields } from '../../../state/zookeeper/znode.js';
-import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
+import type { LeaseId } from '../../../base/lease-id.ts';
+import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.ts';
+import { noValue, type Rows, rowsIn } from '../../../state/rows/rows.ts';
+import { numberKey, withPrefix } from '../../../state/rows/tables.ts';
+import type { ZnodeFields } from '../../../state/zookeeper/znode.ts';
+import type { AclEntry } from '../../../state/zookeeper/znode-commands.ts';
 
 /** A node as ZooKeeper stores it. Its owner may be one of `specialOwner`. */
 export interface StoredNode extends Readonly<Omit<ZnodeFields, 'isContainer' | 'ttlMillis'>> {

@@ -7,12 +7,12 @@
  * Invariant: the result does not depend on which of these transactions the snapshot had.
  */
 
-import type { JuteReader } from '../../../api/zookeeper/jute.js';
-import { opCode, readAcl } from '../../../api/zookeeper/requests.js';
-import { WireError } from '../../../base/encoding/wire-error.js';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { parentOf } from '../../../state/zookeeper/znode-path.js';
-import { readerOf, type StoredState, specialOwner } from './zookeeper-files.js';
+import type { JuteReader } from '../../../api/zookeeper/jute.ts';
+import { opCode, readAcl } from '../../../api/zookeeper/requests.ts';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import type { LeaseId } from '../../../base/lease-id.ts';
+import { parentOf } from '../../../state/zookeeper/znode-path.ts';
+import { readerOf, type StoredState, specialOwner } from './zookeeper-files.ts';
 
 /** The codes of the transactions that ZooKeeper's servers create themselves, and that no client can
  * send. */

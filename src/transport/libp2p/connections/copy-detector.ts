@@ -20,7 +20,7 @@
  * holder of the peer's key gets this far (Noise), so nobody else can cause its rejection.
  */
 
-import type { Handshake, ServerRun } from '../../messages/handshake.js';
+import type { Handshake, ServerRun } from '../../messages/handshake.ts';
 
 /** How long a process on a copied data directory is rejected, milliseconds: long enough for the
  * process to learn of the rejection and exit, short enough for an operator to wait. */

@@ -5,10 +5,10 @@
  * link the side with the lower id dials first, so that both sides rarely dial at the same time.
  */
 
-import { type Backoff, withJitter } from '../../../base/backoff.js';
-import type { Clock, Timer } from '../../../base/clock.js';
-import type { Rng } from '../../../base/rng.js';
-import type { PeerId } from '../../transport.js';
+import { type Backoff, withJitter } from '../../../base/backoff.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import type { Rng } from '../../../base/rng.ts';
+import type { PeerId } from '../../transport.ts';
 
 /** Head start of the side with the lower peer id when both dial after a lost link, milliseconds. It
  * makes simultaneous dials, and so duplicate connections, rare. */

@@ -7,8 +7,8 @@
 
 import type { Connection, Libp2p } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
-import type { Clock, Timer } from '../../../base/clock.js';
-import type { PeerId } from '../../transport.js';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import type { PeerId } from '../../transport.ts';
 
 /** How long one address is tried alone before the next one starts, milliseconds. RFC 8305
  * recommends this value. */

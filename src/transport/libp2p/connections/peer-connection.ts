@@ -23,16 +23,16 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
-import type { Clock, Timer } from '../../../base/clock.js';
-import { lengthOf } from '../../../base/encoding/join-bytes.js';
-import type { Meters } from '../../../base/metrics/meters.js';
-import { oneLine } from '../../../base/text/one-line.js';
-import { decodeHandshake, encodeHandshake } from '../../messages/handshake-codec.js';
-import type { Signal } from '../../messages/signal-codec.js';
-import { dialError } from '../../network/dial-error.js';
-import type { Channel, Handshake, LinkPath, PeerId, TransportHandlers } from '../../transport.js';
-import { FrameReader } from '../streams/framing.js';
-import { StreamWriter } from '../streams/stream-writer.js';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { lengthOf } from '../../../base/encoding/join-bytes.ts';
+import type { Meters } from '../../../base/metrics/meters.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { decodeHandshake, encodeHandshake } from '../../messages/handshake-codec.ts';
+import type { Signal } from '../../messages/signal-codec.ts';
+import { dialError } from '../../network/dial-error.ts';
+import type { Channel, Handshake, LinkPath, PeerId, TransportHandlers } from '../../transport.ts';
+import { FrameReader } from '../streams/framing.ts';
+import { StreamWriter } from '../streams/stream-writer.ts';
 import {
   bulkChannels,
   type CompleteOptions,
@@ -40,9 +40,9 @@ import {
   protocolOf,
   rulesOf,
   tickMillis,
-} from '../transport-options.js';
-import type { CopyDetector, RunConnection } from './copy-detector.js';
-import { RoundTrip } from './round-trip.js';
+} from '../transport-options.ts';
+import type { CopyDetector, RunConnection } from './copy-detector.ts';
+import { RoundTrip } from './round-trip.ts';
 
 /** The longest reason for a rejection that is taken from a peer, bytes. Longer ones are cut. */
 const reasonBytesMax = 512;

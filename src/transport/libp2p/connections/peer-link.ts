@@ -9,10 +9,10 @@
  * between.
  */
 
-import type { Log } from '../../../base/log.js';
-import type { PeerId } from '../../transport.js';
-import { CopyDetector } from './copy-detector.js';
-import type { PeerConnection } from './peer-connection.js';
+import type { Log } from '../../../base/log.ts';
+import type { PeerId } from '../../transport.ts';
+import { CopyDetector } from './copy-detector.ts';
+import type { PeerConnection } from './peer-connection.ts';
 
 /** A duplicate connection that we no longer send on closes after this many milliseconds plus this
  * many round trips. By then its companion connection for large frames has opened, and frames in

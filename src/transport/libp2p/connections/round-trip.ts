@@ -7,7 +7,7 @@
  * process or the network was paused for a moment, does not change it.
  */
 
-import type { Signal } from '../../messages/signal-codec.js';
+import type { Signal } from '../../messages/signal-codec.ts';
 
 /** The round-trip time is the median of this many latest measurements. */
 const samplesMax = 5;

@@ -11,12 +11,12 @@
  */
 
 import type { Connection, ConnectionGater, MultiaddrConnection } from '@libp2p/interface';
-import type { Log } from '../../../base/log.js';
-import type { Usage } from '../../../base/metrics/usage.js';
-import { KeyedTokenBucket, type Rate } from '../../../base/token-bucket.js';
-import { fromMultiaddr } from '../../network/addresses.js';
-import type { Dialler } from '../connections/dialler.js';
-import type { CompleteOptions } from '../transport-options.js';
+import type { Log } from '../../../base/log.ts';
+import type { Usage } from '../../../base/metrics/usage.ts';
+import { KeyedTokenBucket, type Rate } from '../../../base/token-bucket.ts';
+import { fromMultiaddr } from '../../network/addresses.ts';
+import type { Dialler } from '../connections/dialler.ts';
+import type { CompleteOptions } from '../transport-options.ts';
 
 /** Log messages about rejected connections are at least this far apart, milliseconds. */
 const logEveryMillis = 10_000;

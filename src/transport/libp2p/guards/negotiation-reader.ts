@@ -5,8 +5,8 @@
  * detects what is invalid. Source: multistream-select 1.0.0.
  */
 
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { type Chunk, LengthPrefixedReader } from '../streams/length-prefixed.js';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import { type Chunk, LengthPrefixedReader } from '../streams/length-prefixed.ts';
 
 /** Longest message of a protocol negotiation, with its line end, bytes. libp2p has the same
  * limit. */

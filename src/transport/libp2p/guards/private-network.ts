@@ -14,9 +14,9 @@
 import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
-import { secretErrors } from '../../network/dial-error.js';
-import type { NetworkSecret } from '../../network/network-secret.js';
-import { multistreamHeader, startsNegotiation } from './negotiation-reader.js';
+import { secretErrors } from '../../network/dial-error.ts';
+import type { NetworkSecret } from '../../network/network-secret.ts';
+import { multistreamHeader, startsNegotiation } from './negotiation-reader.ts';
 
 /** Length of a nonce, bytes. Each side of each connection has its own random one. */
 export const nonceBytes = 24;

@@ -9,7 +9,7 @@
  */
 
 import dnsPacket from 'dns-packet';
-import { WireError } from '../../../base/encoding/wire-error.js';
+import { WireError } from '../../../base/encoding/wire-error.ts';
 
 /** The largest datagram of mDNS, bytes. Source: RFC 6762, section 17. */
 const datagramBytesMax = 9000;

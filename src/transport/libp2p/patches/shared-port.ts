@@ -8,8 +8,8 @@
 
 import { Server, type Socket } from 'node:net';
 import type { Transport } from '@libp2p/interface';
-import { assert } from '../../../base/assert.js';
-import type { ClientAcceptor } from '../../port/client-acceptor.js';
+import { assert } from '../../../base/assert.ts';
+import type { ClientAcceptor } from '../../port/client-acceptor.ts';
 
 /** Wraps libp2p's TCP transport, so that `acceptor` sees each new connection first. The transport
  * must listen with `pauseOnConnect`, because the acceptor decides when a connection is read. */

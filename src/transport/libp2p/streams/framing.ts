@@ -8,10 +8,10 @@
  */
 
 import { pipe } from 'it-pipe';
-import type { ByteWriter } from '../../../base/encoding/byte-writer.js';
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { decodeSignal, type Signal } from '../../messages/signal-codec.js';
-import { type Chunk, LengthPrefixedReader } from './length-prefixed.js';
+import type { ByteWriter } from '../../../base/encoding/byte-writer.ts';
+import { WireError } from '../../../base/encoding/wire-error.ts';
+import { decodeSignal, type Signal } from '../../messages/signal-codec.ts';
+import { type Chunk, LengthPrefixedReader } from './length-prefixed.ts';
 
 /** The first byte of a frame: data of the transport's user, or a signal, which is a message of the
  * transport itself. */

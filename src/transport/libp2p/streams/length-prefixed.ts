@@ -9,7 +9,7 @@
  */
 
 import type { Uint8ArrayList } from 'uint8arraylist';
-import { WireError } from '../../../base/encoding/wire-error.js';
+import { WireError } from '../../../base/encoding/wire-error.ts';
 
 /** What a stream of libp2p delivers. */
 export type Chunk = Uint8Array | Uint8ArrayList;

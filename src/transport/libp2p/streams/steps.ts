@@ -3,9 +3,9 @@
  * Promises alone would run a whole flood before the next timer.
  */
 
-import type { Clock } from '../../../base/clock.js';
-import { Queue } from '../../../base/collections/queue.js';
-import { MessageLane } from '../../../base/message-lane.js';
+import type { Clock } from '../../../base/clock.ts';
+import { Queue } from '../../../base/collections/queue.ts';
+import { MessageLane } from '../../../base/message-lane.ts';
 
 /** With more bytes waiting, steps do not pause, so that a peer that ignores its window cannot fill
  * the memory here. The windows of all senders together are half as large. */

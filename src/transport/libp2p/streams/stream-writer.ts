@@ -10,14 +10,14 @@
 
 import type { Stream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
-import { assert } from '../../../base/assert.js';
-import type { Clock } from '../../../base/clock.js';
-import { Queue } from '../../../base/collections/queue.js';
-import { ByteWriter } from '../../../base/encoding/byte-writer.js';
-import { lengthOf } from '../../../base/encoding/join-bytes.js';
-import { encodeSignal, type Signal } from '../../messages/signal-codec.js';
-import { type Frame, frameKind, writeFrame, writeHeader } from './framing.js';
-import type { Chunk } from './length-prefixed.js';
+import { assert } from '../../../base/assert.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { Queue } from '../../../base/collections/queue.ts';
+import { ByteWriter } from '../../../base/encoding/byte-writer.ts';
+import { lengthOf } from '../../../base/encoding/join-bytes.ts';
+import { encodeSignal, type Signal } from '../../messages/signal-codec.ts';
+import { type Frame, frameKind, writeFrame, writeHeader } from './framing.ts';
+import type { Chunk } from './length-prefixed.ts';
 
 /** Most bytes of frames that are joined for one write to the stream. */
 const writeBytesMax = 256 * 1024;

@@ -10,13 +10,13 @@ import { Readable } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { RealEtcd, testWithEtcd } from '../../../support/etcd/real-etcd.js';
-import { createTestServer } from '../../../support/server/test-server.js';
-import { withDirectory } from '../../../support/server/with-directory.js';
-import { callEverything, type Gateway, type Json } from './calls.js';
-import { neverSet, ofVersion, testedElsewhere, varying } from './exceptions.js';
-import { fieldsOf, rpcs } from './fields.js';
-import { pageOf } from './page.js';
+import { RealEtcd, testWithEtcd } from '../../../support/etcd/real-etcd.ts';
+import { createTestServer } from '../../../support/server/test-server.ts';
+import { withDirectory } from '../../../support/server/with-directory.ts';
+import { callEverything, type Gateway, type Json } from './calls.ts';
+import { neverSet, ofVersion, testedElsewhere, varying } from './exceptions.ts';
+import { fieldsOf, rpcs } from './fields.ts';
+import { pageOf } from './page.ts';
 
 const page = 'docs/reference/etcd-api.md';
 

@@ -2,8 +2,8 @@
  * The text of docs/reference/etcd-api.md.
  */
 
-import { different, notSupported } from './exceptions.js';
-import { fieldsOf, innerMessages, rpcs } from './fields.js';
+import { different, notSupported } from './exceptions.ts';
+import { fieldsOf, innerMessages, rpcs } from './fields.ts';
 
 const head = `# etcd's API, field by field
 

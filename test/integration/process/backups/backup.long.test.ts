@@ -9,8 +9,8 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { assertLines, quorate } from '../../../support/process/commands.js';
-import { recordsAt, Servers, statusAt } from '../../../support/process/servers.js';
+import { assertLines, quorate } from '../../../support/process/commands.ts';
+import { recordsAt, Servers, statusAt } from '../../../support/process/servers.ts';
 
 test('saved from a follower, restored, and joined by another server', async () => {
   const servers = new Servers(['--stabilisation', '300']);

@@ -9,9 +9,9 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { tool } from '../../../requirements.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { within } from '../../../support/process/servers.js';
+import { tool } from '../../../requirements.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { within } from '../../../support/process/servers.ts';
 
 const tools = process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools');
 const program = `${tools}-minio/bin/minio`;

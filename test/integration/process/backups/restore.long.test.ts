@@ -14,12 +14,12 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.js';
-import { terminal, testWith } from '../../../requirements.js';
-import { assertLines, quorateOnTerminal } from '../../../support/process/commands.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { statusAt } from '../../../support/process/servers.js';
-import { createTestServer } from '../../../support/server/test-server.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { terminal, testWith } from '../../../requirements.ts';
+import { assertLines, quorateOnTerminal } from '../../../support/process/commands.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { statusAt } from '../../../support/process/servers.ts';
+import { createTestServer } from '../../../support/server/test-server.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 const cwd = fs.mkdtempSync(join(tmpdir(), 'quorate-restore-'));

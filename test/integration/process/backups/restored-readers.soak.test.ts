@@ -9,9 +9,9 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../../src/base/errors.js';
-import { quorate } from '../../../support/process/commands.js';
-import { Servers, within } from '../../../support/process/servers.js';
+import type { QuorateError } from '../../../../src/base/errors.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { Servers, within } from '../../../support/process/servers.ts';
 
 /** The error code of the next step, or the item that it gives. */
 function nextOf(reader: AsyncIterator<unknown>): Promise<unknown> {

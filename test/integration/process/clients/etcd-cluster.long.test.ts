@@ -10,11 +10,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import { failureText, GrpcClient } from '../../../support/api/grpc-client.js';
-import { EtcdClient } from '../../../support/etcd/etcd-client.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { within } from '../../../support/process/servers.js';
+import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import { failureText, GrpcClient } from '../../../support/api/grpc-client.ts';
+import { EtcdClient } from '../../../support/etcd/etcd-client.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { within } from '../../../support/process/servers.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-etcd-cluster-'));
 

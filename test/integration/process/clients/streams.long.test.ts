@@ -7,11 +7,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.js';
-import type { Client } from '../../../../src/client/client.js';
-import type { ReadOptions } from '../../../../src/client/types/calls.js';
-import { assertLines, quorate } from '../../../support/process/commands.js';
-import { Servers } from '../../../support/process/servers.js';
+import { QuorateError } from '../../../../src/base/errors.ts';
+import type { Client } from '../../../../src/client/client.ts';
+import type { ReadOptions } from '../../../../src/client/types/calls.ts';
+import { assertLines, quorate } from '../../../support/process/commands.ts';
+import { Servers } from '../../../support/process/servers.ts';
 
 let servers: Servers;
 

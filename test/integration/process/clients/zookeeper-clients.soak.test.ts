@@ -12,11 +12,11 @@ import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.js';
-import { quorate } from '../../../support/process/commands.js';
-import { Servers, statusAt, within } from '../../../support/process/servers.js';
-import { ZkClient } from '../../../support/zookeeper/zk-client.js';
-import type { Request } from '../../../support/zookeeper/zk-codec.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { Servers, statusAt, within } from '../../../support/process/servers.ts';
+import { ZkClient } from '../../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../../support/zookeeper/zk-codec.ts';
 
 test('a client reads 80 MB between two writes, without waiting, and gets every reply', async () => {
   const servers = await Servers.cluster(1);

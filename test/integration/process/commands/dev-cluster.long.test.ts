@@ -10,10 +10,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { quorate } from '../../../support/process/commands.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { Running } from '../../../support/process/running.js';
-import { statusAt, within } from '../../../support/process/servers.js';
+import { quorate } from '../../../support/process/commands.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { Running } from '../../../support/process/running.ts';
+import { statusAt, within } from '../../../support/process/servers.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-test-'));
 const environment = { ...process.env, TMPDIR: directory };

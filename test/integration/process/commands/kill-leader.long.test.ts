@@ -7,12 +7,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { filesByLsof, serverProcess } from '../../../../src/cli/server/kill-leader.js';
-import { connect } from '../../../../src/client/connect.js';
-import { testWith, tool } from '../../../requirements.js';
-import { quorate } from '../../../support/process/commands.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { type ServerProcess, Servers, within } from '../../../support/process/servers.js';
+import { filesByLsof, serverProcess } from '../../../../src/cli/server/kill-leader.ts';
+import { connect } from '../../../../src/client/connect.ts';
+import { testWith, tool } from '../../../requirements.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { type ServerProcess, Servers, within } from '../../../support/process/servers.ts';
 
 const servers = new Servers();
 let leader: ServerProcess;

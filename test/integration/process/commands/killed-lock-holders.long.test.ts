@@ -12,12 +12,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { unlessThrown } from '../../../../src/base/errors.js';
-import type { Client } from '../../../../src/client/client.js';
-import { terminal, testWith, tool } from '../../../requirements.js';
-import { terminalMaker } from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { Servers, within } from '../../../support/process/servers.js';
+import { unlessThrown } from '../../../../src/base/errors.ts';
+import type { Client } from '../../../../src/client/client.ts';
+import { terminal, testWith, tool } from '../../../requirements.ts';
+import { terminalMaker } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { Servers, within } from '../../../support/process/servers.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 const onLinux = testWith(terminal, tool('setsid', 'system'));

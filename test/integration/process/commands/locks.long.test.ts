@@ -10,16 +10,16 @@ import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { succeeds, terminal } from '../../../requirements.js';
-import { soakWith } from '../../../soak.js';
+import { succeeds, terminal } from '../../../requirements.ts';
+import { soakWith } from '../../../soak.ts';
 import {
   assertLines,
   type Outcome,
   quorate,
   quorateOnTerminal,
-} from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { Servers } from '../../../support/process/servers.js';
+} from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { Servers } from '../../../support/process/servers.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 

@@ -10,9 +10,9 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../../src/base/errors.js';
-import { linux, testWith } from '../../../requirements.js';
-import { Servers } from '../../../support/process/servers.js';
+import type { QuorateError } from '../../../../src/base/errors.ts';
+import { linux, testWith } from '../../../requirements.ts';
+import { Servers } from '../../../support/process/servers.ts';
 
 // Only there can the command read arguments that are not UTF-8.
 const test = testWith(linux);

@@ -11,16 +11,16 @@ import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { terminal, testWith } from '../../../requirements.js';
+import { terminal, testWith } from '../../../requirements.ts';
 import {
   assertLines,
   quorate as bare,
   type CommandOptions,
   type Outcome,
   quorateOnTerminal,
-} from '../../../support/process/commands.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { type ServerProcess, Servers } from '../../../support/process/servers.js';
+} from '../../../support/process/commands.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 let servers: Servers;
 let targets = '';

@@ -9,9 +9,9 @@ import * as fs from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { assertLines, quorate } from '../../../support/process/commands.js';
-import { Running } from '../../../support/process/running.js';
-import { recordsAt, Servers, within } from '../../../support/process/servers.js';
+import { assertLines, quorate } from '../../../support/process/commands.ts';
+import { Running } from '../../../support/process/running.ts';
+import { recordsAt, Servers, within } from '../../../support/process/servers.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 

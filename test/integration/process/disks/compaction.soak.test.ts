@@ -13,16 +13,16 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { eventually } from '../../../support/process/eventually.js';
+import type { Client } from '../../../../src/client/client.ts';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import {
   recordsAt,
   type ServerProcess,
   Servers,
   within,
-} from '../../../support/process/servers.js';
-import { failingChecks } from '../../../support/server/health-checks.js';
+} from '../../../support/process/servers.ts';
+import { failingChecks } from '../../../support/server/health-checks.ts';
 
 /** Snapshots come often, and nothing is kept for who is behind. */
 const flags = ['--stabilisation', '300', '--state-check', '500'].concat([

@@ -10,14 +10,14 @@ import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.js';
-import { soak } from '../../../soak.js';
+import type { Client } from '../../../../src/client/client.ts';
+import { soak } from '../../../soak.ts';
 import {
   recordsAt,
   type ServerProcess,
   Servers,
   statusAt,
-} from '../../../support/process/servers.js';
+} from '../../../support/process/servers.ts';
 
 const badDisk = fileURLToPath(new URL('./bad-disk.mjs', import.meta.url));
 

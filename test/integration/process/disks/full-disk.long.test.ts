@@ -8,21 +8,21 @@
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../../src/base/errors.js';
-import { nodeClock } from '../../../../src/base/node-clock.js';
-import type { Client } from '../../../../src/client/client.js';
-import { connect } from '../../../../src/client/connect.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { openDataDirectory } from '../../../../src/server/data-directory/data-directory.js';
-import { freeSomeBlocks } from '../../../../src/server/data-directory/full-disk.js';
-import { lockDirectory } from '../../../../src/storage/directory/directory-lock.js';
-import { attempted, promised } from '../../../../src/storage/disk/disk-errors.js';
-import { NodeDisk } from '../../../../src/storage/disk/node-disk.js';
-import { reserveName } from '../../../../src/storage/log/disk-space-guard.js';
-import { namespaces, root, testWith } from '../../../requirements.js';
-import { soakWith } from '../../../soak.js';
-import { quorate } from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
+import type { QuorateError } from '../../../../src/base/errors.ts';
+import { nodeClock } from '../../../../src/base/node-clock.ts';
+import type { Client } from '../../../../src/client/client.ts';
+import { connect } from '../../../../src/client/connect.ts';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { openDataDirectory } from '../../../../src/server/data-directory/data-directory.ts';
+import { freeSomeBlocks } from '../../../../src/server/data-directory/full-disk.ts';
+import { lockDirectory } from '../../../../src/storage/directory/directory-lock.ts';
+import { attempted, promised } from '../../../../src/storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../../src/storage/disk/node-disk.ts';
+import { reserveName } from '../../../../src/storage/log/disk-space-guard.ts';
+import { namespaces, root, testWith } from '../../../requirements.ts';
+import { soakWith } from '../../../soak.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import {
   type LogLine,
   recordsAt,
@@ -30,9 +30,9 @@ import {
   Servers,
   statusAt,
   within,
-} from '../../../support/process/servers.js';
-import { SmallDisk } from '../../../support/process/small-disk.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+} from '../../../support/process/servers.ts';
+import { SmallDisk } from '../../../support/process/small-disk.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const test = testWith(root, namespaces('--mount'));
 const soak = soakWith(root, namespaces('--mount'));

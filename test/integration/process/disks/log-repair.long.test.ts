@@ -8,14 +8,14 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { soak } from '../../../soak.js';
-import { changeAuth } from '../../../support/client/auth-changes.js';
+import { soak } from '../../../soak.ts';
+import { changeAuth } from '../../../support/client/auth-changes.ts';
 import {
   recordsAt,
   type ServerProcess,
   Servers,
   statusAt,
-} from '../../../support/process/servers.js';
+} from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 

@@ -7,16 +7,16 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.js';
-import { namespaces, root, testWith, tool } from '../../../requirements.js';
-import { soakWith } from '../../../soak.js';
-import { AuthClient, bytes } from '../../../support/etcd/auth-client.js';
-import { quorate } from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { type ServerProcess, Servers, statusAt } from '../../../support/process/servers.js';
-import { type FileSystem, SmallDisk } from '../../../support/process/small-disk.js';
-import { ZkClient } from '../../../support/zookeeper/zk-client.js';
-import type { Request } from '../../../support/zookeeper/zk-codec.js';
+import type { Client } from '../../../../src/client/client.ts';
+import { namespaces, root, testWith, tool } from '../../../requirements.ts';
+import { soakWith } from '../../../soak.ts';
+import { AuthClient, bytes } from '../../../support/etcd/auth-client.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { type ServerProcess, Servers, statusAt } from '../../../support/process/servers.ts';
+import { type FileSystem, SmallDisk } from '../../../support/process/small-disk.ts';
+import { ZkClient } from '../../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../../support/zookeeper/zk-codec.ts';
 
 const needs = [root, namespaces('--mount'), tool('mkfs.ext4', 'lab')] as const;
 const test = testWith(...needs);

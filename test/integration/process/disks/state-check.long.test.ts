@@ -7,13 +7,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { storeName } from '../../../../src/server/data-directory/snapshots.js';
-import { rowsIn } from '../../../../src/state/rows/rows.js';
-import { allTables } from '../../../../src/state/rows/tables.js';
-import { openStore } from '../../../../src/storage/store/lmdb-store.js';
-import { soak } from '../../../soak.js';
-import { assertLines } from '../../../support/process/commands.js';
-import { type ServerProcess, Servers } from '../../../support/process/servers.js';
+import { storeName } from '../../../../src/server/data-directory/snapshots.ts';
+import { rowsIn } from '../../../../src/state/rows/rows.ts';
+import { allTables } from '../../../../src/state/rows/tables.ts';
+import { openStore } from '../../../../src/storage/store/lmdb-store.ts';
+import { soak } from '../../../soak.ts';
+import { assertLines } from '../../../support/process/commands.ts';
+import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 const flags = ['--stabilisation', '300', '--state-check', '500', '--snapshot-entries', '100'];
 

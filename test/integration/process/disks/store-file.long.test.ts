@@ -9,15 +9,15 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.js';
-import { currentFile } from '../../../../src/storage/store/store-files.js';
-import { verifyDirectory } from '../../../../src/tools/verify/verify.js';
-import { Disk, removeDisks } from '../../../lab/disks.js';
-import { diskRequirements } from '../../../lab/lab-requirements.js';
-import { root, testWith } from '../../../requirements.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.js';
-import { SmallDisk } from '../../../support/process/small-disk.js';
+import type { Client } from '../../../../src/client/client.ts';
+import { currentFile } from '../../../../src/storage/store/store-files.ts';
+import { verifyDirectory } from '../../../../src/tools/verify/verify.ts';
+import { Disk, removeDisks } from '../../../lab/disks.ts';
+import { diskRequirements } from '../../../lab/lab-requirements.ts';
+import { root, testWith } from '../../../requirements.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.ts';
+import { SmallDisk } from '../../../support/process/small-disk.ts';
 
 /** The log is soon compacted, and only the receiver of a file finds damage. */
 const flags = ['--stabilisation', '300', '--state-check', '500', '--snapshot-entries', '10'].concat(

@@ -8,12 +8,12 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.js';
-import { storeName } from '../../../../src/server/data-directory/snapshots.js';
-import { table } from '../../../../src/state/rows/tables.js';
-import { currentFile } from '../../../../src/storage/store/store-files.js';
-import { sample } from '../../../soak.js';
-import { type ServerProcess, Servers } from '../../../support/process/servers.js';
+import type { Client } from '../../../../src/client/client.ts';
+import { storeName } from '../../../../src/server/data-directory/snapshots.ts';
+import { table } from '../../../../src/state/rows/tables.ts';
+import { currentFile } from '../../../../src/storage/store/store-files.ts';
+import { sample } from '../../../soak.ts';
+import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 const flags = ['--stabilisation', '300', '--snapshot-entries', '10', '--catch-up-bytes', '0'];
 /** Otherwise a start builds a new store from the server's own log. */

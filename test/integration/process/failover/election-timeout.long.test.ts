@@ -8,8 +8,8 @@
 import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type ServerProcess, Servers, statusAt } from '../../../support/process/servers.js';
-import { ZkClient } from '../../../support/zookeeper/zk-client.js';
+import { type ServerProcess, Servers, statusAt } from '../../../support/process/servers.ts';
+import { ZkClient } from '../../../support/zookeeper/zk-client.ts';
 
 const timeouts = ['--election-timeout-min', '30s', '--election-timeout-max', '40s'];
 

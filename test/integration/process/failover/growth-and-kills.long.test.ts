@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../../soak.js';
-import { recordsAt, Servers } from '../../../support/process/servers.js';
+import { sample } from '../../../soak.ts';
+import { recordsAt, Servers } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 

@@ -13,13 +13,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Running } from '../../../support/process/running.js';
+import { Running } from '../../../support/process/running.ts';
 import {
   recordsAt,
   type ServerProcess,
   Servers,
   within,
-} from '../../../support/process/servers.js';
+} from '../../../support/process/servers.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 

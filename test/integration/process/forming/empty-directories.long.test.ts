@@ -8,10 +8,10 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { soak } from '../../../soak.js';
-import { quorate } from '../../../support/process/commands.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { recordsAt, ServerProcess, Servers, statusAt } from '../../../support/process/servers.js';
+import { soak } from '../../../soak.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { recordsAt, ServerProcess, Servers, statusAt } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 const created = 'created a new, empty cluster';

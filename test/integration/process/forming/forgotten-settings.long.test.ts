@@ -7,8 +7,8 @@
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../../support/process/free-port.js';
-import { recordsAt, ServerProcess, Servers, statusAt } from '../../../support/process/servers.js';
+import { freePort } from '../../../support/process/free-port.ts';
+import { recordsAt, ServerProcess, Servers, statusAt } from '../../../support/process/servers.ts';
 
 const ready = 'ready to serve client requests';
 const waiting = 'not in a cluster yet; still looking';

@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../../support/process/free-port.js';
-import { recordsAt, Servers, statusAt } from '../../../support/process/servers.js';
+import { freePort } from '../../../support/process/free-port.ts';
+import { recordsAt, Servers, statusAt } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 const created = 'created a new, empty cluster';

@@ -9,8 +9,8 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type ServerProcess, Servers, statusAt } from '../../../support/process/servers.js';
-import { DnsServer } from '../../../support/server/dns-server.js';
+import { type ServerProcess, Servers, statusAt } from '../../../support/process/servers.ts';
+import { DnsServer } from '../../../support/server/dns-server.ts';
 
 const failure = 'cannot get addresses of peers; asking again';
 const name = '_quorate._tcp.cloud.test';

@@ -10,8 +10,8 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { assertLines, quorate } from '../../../support/process/commands.js';
-import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.js';
+import { assertLines, quorate } from '../../../support/process/commands.ts';
+import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 const isRoot = process.getuid?.() === 0;

@@ -10,14 +10,14 @@ import * as http from 'node:http';
 import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../../support/process/free-port.js';
+import { freePort } from '../../../support/process/free-port.ts';
 import {
   type LogLine,
   recordsAt,
   type ServerProcess,
   Servers,
   statusAt,
-} from '../../../support/process/servers.js';
+} from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 const asking = 'not in a cluster yet; still looking';

@@ -12,17 +12,17 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { namespaces, root, testWith } from '../../../requirements.js';
-import { assertLines, quorate } from '../../../support/process/commands.js';
-import { Running } from '../../../support/process/running.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { namespaces, root, testWith } from '../../../requirements.ts';
+import { assertLines, quorate } from '../../../support/process/commands.ts';
+import { Running } from '../../../support/process/running.ts';
 import {
   recordsAt,
   type ServerProcess,
   Servers,
   within,
-} from '../../../support/process/servers.js';
+} from '../../../support/process/servers.ts';
 
 const project = fileURLToPath(new URL('../../../..', import.meta.url));
 const program = join(project, 'bin/quorate.js');

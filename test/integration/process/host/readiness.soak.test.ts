@@ -9,10 +9,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { eventually } from '../../../support/process/eventually.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { type ServerProcess, Servers } from '../../../support/process/servers.js';
-import { writeDuring } from '../steady-writer.js';
+import { eventually } from '../../../support/process/eventually.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
+import { writeDuring } from '../steady-writer.ts';
 
 async function startUntilReady(servers: Servers, server: ServerProcess): Promise<void> {
   const pages = `127.0.0.1:${await freePort()}`;

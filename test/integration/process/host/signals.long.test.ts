@@ -12,15 +12,15 @@ import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { portOf } from '../../../../src/base/encoding/addresses.js';
-import { namespaces, root, terminal, testWith } from '../../../requirements.js';
-import { sample } from '../../../soak.js';
-import { quorate, quorateOnTerminal } from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { fatalLevel, type LogLine, Servers, within } from '../../../support/process/servers.js';
-import { createTestServer } from '../../../support/server/test-server.js';
-import { withDirectory } from '../../../support/server/with-directory.js';
+import { portOf } from '../../../../src/base/encoding/addresses.ts';
+import { namespaces, root, terminal, testWith } from '../../../requirements.ts';
+import { sample } from '../../../soak.ts';
+import { quorate, quorateOnTerminal } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { fatalLevel, type LogLine, Servers, within } from '../../../support/process/servers.ts';
+import { createTestServer } from '../../../support/server/test-server.ts';
+import { withDirectory } from '../../../support/server/with-directory.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 /** Programs of the system. */

@@ -6,11 +6,11 @@ import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
-import { linux, root, testWith, tool } from '../../../requirements.js';
-import { soakWith } from '../../../soak.js';
-import { Running } from '../../../support/process/running.js';
-import { Servers } from '../../../support/process/servers.js';
-import { EtcdMember } from '../etcd-member.js';
+import { linux, root, testWith, tool } from '../../../requirements.ts';
+import { soakWith } from '../../../soak.ts';
+import { Running } from '../../../support/process/running.ts';
+import { Servers } from '../../../support/process/servers.ts';
+import { EtcdMember } from '../etcd-member.ts';
 
 const test = testWith(linux, tool('perl', 'system'), tool('python3', 'system'));
 

@@ -22,9 +22,9 @@ import {
   root,
   testWith,
   tool,
-} from '../../../requirements.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { ServerProcess, Servers, within } from '../../../support/process/servers.js';
+} from '../../../requirements.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { ServerProcess, Servers, within } from '../../../support/process/servers.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 const dayMillis = 86_400_000;

@@ -4,8 +4,8 @@
 
 import { spawnSync } from 'node:child_process';
 import * as assert from 'uvu/assert';
-import { linux, testWith, tool } from '../../../requirements.js';
-import { Servers } from '../../../support/process/servers.js';
+import { linux, testWith, tool } from '../../../requirements.ts';
+import { Servers } from '../../../support/process/servers.ts';
 
 const test = testWith(linux, tool('prlimit', 'system'));
 

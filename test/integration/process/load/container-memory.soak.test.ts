@@ -10,12 +10,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import { anonymousMiB, Peak } from '../../../bench/process-cost.js';
-import { namespaces, root, testWith } from '../../../requirements.js';
-import { AuthClient, bytes, methods } from '../../../support/etcd/auth-client.js';
-import { type Host, Servers, within } from '../../../support/process/servers.js';
-import { EtcdMember } from '../etcd-member.js';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import { anonymousMiB, Peak } from '../../../bench/process-cost.ts';
+import { namespaces, root, testWith } from '../../../requirements.ts';
+import { AuthClient, bytes, methods } from '../../../support/etcd/auth-client.ts';
+import { type Host, Servers, within } from '../../../support/process/servers.ts';
+import { EtcdMember } from '../etcd-member.ts';
 
 const test = testWith(root, namespaces('--mount'));
 

@@ -11,12 +11,12 @@
 // time limit: 300 s
 
 import * as assert from 'uvu/assert';
-import { LoadProcess } from '../../../bench/load-process.js';
-import type { Contender } from '../../../bench/peers/cluster.js';
-import { measurePoint, medianOf, type Point, type Sample } from '../../../bench/points.js';
-import { quorate } from '../../../bench/quorate-cluster.js';
-import { skeleton } from '../../../bench/skeleton/cluster.js';
-import { linux, testWith } from '../../../requirements.js';
+import { LoadProcess } from '../../../bench/load-process.ts';
+import type { Contender } from '../../../bench/peers/cluster.ts';
+import { measurePoint, medianOf, type Point, type Sample } from '../../../bench/points.ts';
+import { quorate } from '../../../bench/quorate-cluster.ts';
+import { skeleton } from '../../../bench/skeleton/cluster.ts';
+import { linux, testWith } from '../../../requirements.ts';
 
 // The CPU time comes from /proc.
 const test = testWith(linux);

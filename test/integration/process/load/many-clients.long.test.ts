@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.js';
-import { Servers, statusAt, within } from '../../../support/process/servers.js';
+import type { Client } from '../../../../src/client/client.ts';
+import { Servers, statusAt, within } from '../../../support/process/servers.ts';
 
 const clientCount = 200;
 

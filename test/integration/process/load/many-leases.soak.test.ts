@@ -9,9 +9,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { eventually } from '../../../support/process/eventually.js';
-import { Servers } from '../../../support/process/servers.js';
-import { writeDuring } from '../steady-writer.js';
+import { eventually } from '../../../support/process/eventually.ts';
+import { Servers } from '../../../support/process/servers.ts';
+import { writeDuring } from '../steady-writer.ts';
 
 const leaseCount = 20_000;
 const groupSize = 500;

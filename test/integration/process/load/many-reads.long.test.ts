@@ -5,17 +5,17 @@
 
 import { connect } from 'node:http2';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import type { Client } from '../../../../src/client/client.js';
-import { RangeRequest, TxnRequest } from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import * as v1 from '../../../../src/proto/generated/quorate/v1/quorate.js';
-import { LeaderRequest } from '../../../../src/proto/generated/v3electionpb/election.js';
-import { prefixOf } from '../../../../src/proto/grpc/message-splitter.js';
-import { encode } from '../../../../src/proto/protobuf.js';
-import { anonymousMiB, Peak } from '../../../bench/process-cost.js';
-import { linux, testWith } from '../../../requirements.js';
-import { type ServerProcess, Servers, within } from '../../../support/process/servers.js';
-import { text } from '../../../support/state/fixtures.js';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import type { Client } from '../../../../src/client/client.ts';
+import { RangeRequest, TxnRequest } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as v1 from '../../../../src/proto/generated/quorate/v1/quorate.ts';
+import { LeaderRequest } from '../../../../src/proto/generated/v3electionpb/election.ts';
+import { prefixOf } from '../../../../src/proto/grpc/message-splitter.ts';
+import { encode } from '../../../../src/proto/protobuf.ts';
+import { anonymousMiB, Peak } from '../../../bench/process-cost.ts';
+import { linux, testWith } from '../../../requirements.ts';
+import { type ServerProcess, Servers, within } from '../../../support/process/servers.ts';
+import { text } from '../../../support/state/fixtures.ts';
 
 const test = testWith(linux);
 

@@ -9,12 +9,12 @@
 
 import * as net from 'node:net';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.js';
-import { segmentBytesMaxDefault } from '../../../../src/storage/log/log-store.js';
-import { linux, testWith, tool } from '../../../requirements.js';
-import { quorate } from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { type ServerProcess, Servers } from '../../../support/process/servers.js';
+import type { Client } from '../../../../src/client/client.ts';
+import { segmentBytesMaxDefault } from '../../../../src/storage/log/log-store.ts';
+import { linux, testWith, tool } from '../../../requirements.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 const test = testWith(linux, tool('prlimit', 'system'));
 

@@ -9,20 +9,20 @@
 import { readFileSync } from 'node:fs';
 import * as http2 from 'node:http2';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import type { Client } from '../../../../src/client/client.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { encode, type MessageType, type Writable } from '../../../../src/proto/protobuf.js';
-import { anonymousMiB, commandOf, Peak } from '../../../bench/process-cost.js';
-import { linux, testWith } from '../../../requirements.js';
-import { sample } from '../../../soak.js';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import type { Client } from '../../../../src/client/client.ts';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { encode, type MessageType, type Writable } from '../../../../src/proto/protobuf.ts';
+import { anonymousMiB, commandOf, Peak } from '../../../bench/process-cost.ts';
+import { linux, testWith } from '../../../requirements.ts';
+import { sample } from '../../../soak.ts';
 import {
   type LogLine,
   type ServerProcess,
   Servers,
   within,
-} from '../../../support/process/servers.js';
-import { text } from '../../../support/state/fixtures.js';
+} from '../../../support/process/servers.ts';
+import { text } from '../../../support/state/fixtures.ts';
 
 const test = testWith(linux);
 

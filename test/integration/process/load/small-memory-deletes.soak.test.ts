@@ -12,16 +12,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import * as quorate from '../../../../src/proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../../../src/proto/protobuf.js';
-import { sample } from '../../../soak.js';
-import { EtcdClient } from '../../../support/etcd/etcd-client.js';
-import { text } from '../../../support/state/fixtures.js';
-import { ZkClient } from '../../../support/zookeeper/zk-client.js';
-import type { Request } from '../../../support/zookeeper/zk-codec.js';
-import * as every from '../every-request.js';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as quorate from '../../../../src/proto/generated/quorate/v1/quorate.ts';
+import type { Writable } from '../../../../src/proto/protobuf.ts';
+import { sample } from '../../../soak.ts';
+import { EtcdClient } from '../../../support/etcd/etcd-client.ts';
+import { text } from '../../../support/state/fixtures.ts';
+import { ZkClient } from '../../../support/zookeeper/zk-client.ts';
+import type { Request } from '../../../support/zookeeper/zk-codec.ts';
+import * as every from '../every-request.ts';
 import {
   address,
   client,
@@ -37,7 +37,7 @@ import {
   startOptions,
   step,
   value,
-} from './small-cluster.js';
+} from './small-cluster.ts';
 
 /** Of one node. Some are ephemeral: a session may have 25,000. */
 const children = sample(10_000, 400_000);

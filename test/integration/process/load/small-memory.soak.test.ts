@@ -11,13 +11,13 @@ import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../../../src/base/limits.js';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import * as leaseProto from '../../../../src/proto/generated/etcdserverpb/lease.js';
-import type { Writable } from '../../../../src/proto/protobuf.js';
-import { sample } from '../../../soak.js';
-import * as every from '../every-request.js';
+import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../../../src/base/limits.ts';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as leaseProto from '../../../../src/proto/generated/etcdserverpb/lease.ts';
+import type { Writable } from '../../../../src/proto/protobuf.ts';
+import { sample } from '../../../soak.ts';
+import * as every from '../every-request.ts';
 import {
   address,
   client,
@@ -35,7 +35,7 @@ import {
   step,
   timeoutMillis,
   value,
-} from './small-cluster.js';
+} from './small-cluster.ts';
 
 /** Makes a request by HTTP, and counts the bytes of its answer. */
 async function countHttp(path: string, body?: object) {

@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findPython } from '../../../requirements.js';
-import { type ServerProcess, Servers, within } from '../../../support/process/servers.js';
+import { findPython } from '../../../requirements.ts';
+import { type ServerProcess, Servers, within } from '../../../support/process/servers.ts';
 
 /** The limit of each wait, milliseconds. */
 export const waitMillisMax = 60_000;

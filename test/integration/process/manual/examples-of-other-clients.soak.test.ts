@@ -10,8 +10,8 @@ import { copyFileSync, existsSync, mkdirSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findPrograms, findPython, testWith, tool } from '../../../requirements.js';
-import { Example, python, servers, waitMillisMax, withoutLeader } from './example.js';
+import { findPrograms, findPython, testWith, tool } from '../../../requirements.ts';
+import { Example, python, servers, waitMillisMax, withoutLeader } from './example.ts';
 
 const testWithKazoo = testWith(tool('kazoo', 'zookeeper', () => python !== ''));
 

@@ -8,8 +8,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../../support/process/free-port.js';
-import { Example, servers, waitMillisMax, withoutLeader } from './example.js';
+import { freePort } from '../../../support/process/free-port.ts';
+import { Example, servers, waitMillisMax, withoutLeader } from './example.ts';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 

@@ -7,8 +7,8 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { blocksOf } from '../code-blocks.js';
-import { servers, waitMillisMax } from './example.js';
+import { blocksOf } from '../code-blocks.ts';
+import { servers, waitMillisMax } from './example.ts';
 
 const blocks = blocksOf('docs/tutorials/first-program.md');
 const textOf = (wanted: string): string =>

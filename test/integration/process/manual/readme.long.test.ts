@@ -13,12 +13,12 @@ import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
-import { gitClone, namespaces, terminal, testWith, tool } from '../../../requirements.js';
-import { terminalMaker } from '../../../support/process/commands.js';
-import { Running } from '../../../support/process/running.js';
-import { within } from '../../../support/process/servers.js';
-import { zooKeeper, zooKeeperJar } from '../../../support/zookeeper/real-zookeeper.js';
-import { blocksOf, type CodeBlock, commandsOf } from '../code-blocks.js';
+import { gitClone, namespaces, terminal, testWith, tool } from '../../../requirements.ts';
+import { terminalMaker } from '../../../support/process/commands.ts';
+import { Running } from '../../../support/process/running.ts';
+import { within } from '../../../support/process/servers.ts';
+import { zooKeeper, zooKeeperJar } from '../../../support/zookeeper/real-zookeeper.ts';
+import { blocksOf, type CodeBlock, commandsOf } from '../code-blocks.ts';
 
 const test = testWith(terminal, gitClone);
 

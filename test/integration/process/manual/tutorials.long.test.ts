@@ -9,10 +9,10 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
-import { namespaces, testWith, tool } from '../../../requirements.js';
-import { Running } from '../../../support/process/running.js';
-import { within } from '../../../support/process/servers.js';
-import { blocksOf } from '../code-blocks.js';
+import { namespaces, testWith, tool } from '../../../requirements.ts';
+import { Running } from '../../../support/process/running.ts';
+import { within } from '../../../support/process/servers.ts';
+import { blocksOf } from '../code-blocks.ts';
 
 /** In a network of its own the ports are free, and all processes end with the shell. */
 const alone = ['--net', '--map-root-user', '--pid', '--fork', '--kill-child', '--mount-proc'];

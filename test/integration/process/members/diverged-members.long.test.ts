@@ -8,11 +8,11 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.js';
-import { quorate } from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { recordsAt, ServerProcess, Servers, statusAt } from '../../../support/process/servers.js';
+import { connect } from '../../../../src/client/connect.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { recordsAt, ServerProcess, Servers, statusAt } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 

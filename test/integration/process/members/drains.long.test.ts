@@ -15,14 +15,14 @@ import * as grpc from '@grpc/grpc-js';
 import zookeeper from 'node-zookeeper-client';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { PutRequest } from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import { encode } from '../../../../src/proto/protobuf.js';
-import { testWith } from '../../../requirements.js';
-import { helm, render } from '../../../support/deploy/chart.js';
-import { type Command, preparePod } from '../../../support/deploy/pod.js';
-import { type Outcome, quorate } from '../../../support/process/commands.js';
-import { type ServerProcess, Servers, statusAt, within } from '../../../support/process/servers.js';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { PutRequest } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import { encode } from '../../../../src/proto/protobuf.ts';
+import { testWith } from '../../../requirements.ts';
+import { helm, render } from '../../../support/deploy/chart.ts';
+import { type Command, preparePod } from '../../../support/deploy/pod.ts';
+import { type Outcome, quorate } from '../../../support/process/commands.ts';
+import { type ServerProcess, Servers, statusAt, within } from '../../../support/process/servers.ts';
 
 const servers = new Servers(['--stabilisation', '300']);
 

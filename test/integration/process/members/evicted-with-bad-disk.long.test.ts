@@ -7,20 +7,20 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import { nodeClock } from '../../../../src/base/node-clock.js';
-import { openDataDirectory } from '../../../../src/server/data-directory/data-directory.js';
-import { promised } from '../../../../src/storage/disk/disk-errors.js';
-import { namespaces, root, testWith } from '../../../requirements.js';
-import { quorate } from '../../../support/process/commands.js';
-import { eventually } from '../../../support/process/eventually.js';
+import { nodeClock } from '../../../../src/base/node-clock.ts';
+import { openDataDirectory } from '../../../../src/server/data-directory/data-directory.ts';
+import { promised } from '../../../../src/storage/disk/disk-errors.ts';
+import { namespaces, root, testWith } from '../../../requirements.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import {
   recordsAt,
   type ServerProcess,
   Servers,
   statusAt,
-} from '../../../support/process/servers.js';
-import { SmallDisk } from '../../../support/process/small-disk.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+} from '../../../support/process/servers.ts';
+import { SmallDisk } from '../../../support/process/small-disk.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const test = testWith(root, namespaces('--mount'));
 

@@ -8,15 +8,15 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { soak } from '../../../soak.js';
-import { assertLines, quorate } from '../../../support/process/commands.js';
+import { soak } from '../../../soak.ts';
+import { assertLines, quorate } from '../../../support/process/commands.ts';
 import {
   recordsAt,
   type ServerProcess,
   Servers,
   statusAt,
-} from '../../../support/process/servers.js';
-import { createTestServer } from '../../../support/server/test-server.js';
+} from '../../../support/process/servers.ts';
+import { createTestServer } from '../../../support/server/test-server.ts';
 
 const quick = ['--stabilisation', '300'];
 

@@ -8,12 +8,12 @@
 import * as path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.js';
-import type { Server } from '../../../../src/server/server.js';
-import { testWith } from '../../../requirements.js';
-import { buildOlderVersion, history } from '../../../support/process/older-version.js';
-import { Servers } from '../../../support/process/servers.js';
-import { createTestServer } from '../../../support/server/test-server.js';
+import { connect } from '../../../../src/client/connect.ts';
+import type { Server } from '../../../../src/server/server.ts';
+import { testWith } from '../../../requirements.ts';
+import { buildOlderVersion, history } from '../../../support/process/older-version.ts';
+import { Servers } from '../../../support/process/servers.ts';
+import { createTestServer } from '../../../support/server/test-server.ts';
 
 const test = testWith();
 

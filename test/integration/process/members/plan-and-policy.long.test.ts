@@ -9,14 +9,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { terminal, testWith } from '../../../requirements.js';
+import { terminal, testWith } from '../../../requirements.ts';
 import {
   assertLines,
   type Outcome,
   quorate,
   quorateOnTerminal,
-} from '../../../support/process/commands.js';
-import { type ServerProcess, Servers, within } from '../../../support/process/servers.js';
+} from '../../../support/process/commands.ts';
+import { type ServerProcess, Servers, within } from '../../../support/process/servers.ts';
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 const quick = ['--stabilisation', '300'];

@@ -8,9 +8,9 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { soak } from '../../../soak.js';
-import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.js';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { soak } from '../../../soak.ts';
+import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 

@@ -8,10 +8,10 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { soak } from '../../../soak.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { recordsAt, ServerProcess, Servers, within } from '../../../support/process/servers.js';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { soak } from '../../../soak.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { recordsAt, ServerProcess, Servers, within } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 /** In a log line. */

@@ -7,10 +7,10 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.js';
-import { soak } from '../../../soak.js';
-import { quorate } from '../../../support/process/commands.js';
-import { Servers, statusAt } from '../../../support/process/servers.js';
+import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.ts';
+import { soak } from '../../../soak.ts';
+import { quorate } from '../../../support/process/commands.ts';
+import { Servers, statusAt } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 const test = suite('what servers tell');

@@ -5,12 +5,12 @@
 
 import { chmodSync } from 'node:fs';
 import * as assert from 'uvu/assert';
-import { linux, namespaces, root, testWith, tool } from '../../../requirements.js';
-import { clientDoors, libraryResult, openDoors } from '../../../support/access/doors.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { Running } from '../../../support/process/running.js';
-import { type Host, Servers, type StartOptions } from '../../../support/process/servers.js';
-import { EtcdMember } from '../etcd-member.js';
+import { linux, namespaces, root, testWith, tool } from '../../../requirements.ts';
+import { clientDoors, libraryResult, openDoors } from '../../../support/access/doors.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { Running } from '../../../support/process/running.ts';
+import { type Host, Servers, type StartOptions } from '../../../support/process/servers.ts';
+import { EtcdMember } from '../etcd-member.ts';
 
 const test = testWith(root, linux, tool('setpriv', 'system'));
 const [own, friend, other] = [61_001, 61_002, 61_003];

@@ -7,14 +7,14 @@
 import { createConnection } from 'node:net';
 import { connect as connectTls, createSecureContext } from 'node:tls';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   clientProtocol,
   clientTls,
   offerOf,
-} from '../../../../src/transport/network/client-encryption.js';
-import { linux, testWith } from '../../../requirements.js';
-import { sample } from '../../../soak.js';
+} from '../../../../src/transport/network/client-encryption.ts';
+import { linux, testWith } from '../../../requirements.ts';
+import { sample } from '../../../soak.ts';
 import {
   frame,
   frameFlag,
@@ -22,8 +22,8 @@ import {
   headerBlock,
   preface,
   u32,
-} from '../../../support/api/http2-frames.js';
-import { Servers } from '../../../support/process/servers.js';
+} from '../../../support/api/http2-frames.ts';
+import { Servers } from '../../../support/process/servers.ts';
 
 const test = testWith(linux);
 

@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import { Rng } from '../../../../src/base/rng.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 const budgetBytes = 16 * 2 ** 20;
 

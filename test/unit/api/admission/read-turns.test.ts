@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import { Reader } from '../../../../src/api/admission/read-turns.js';
-import { turnMillis } from '../../../../src/base/scheduler.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import { Reader } from '../../../../src/api/admission/read-turns.ts';
+import { turnMillis } from '../../../../src/base/scheduler.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** The costs of a call, milliseconds, so a server takes 1,000 calls a second. */
 const cost = { read: 0.35, serve: 0.65 };

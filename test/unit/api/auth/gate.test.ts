@@ -5,36 +5,36 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Authorizer, type Credentials, Principal } from '../../../../src/api/auth/authorizer.js';
-import { serviceOf } from '../../../../src/api/auth/guarded-calls.js';
-import { LocalState } from '../../../../src/api/common/local-state.js';
-import { ServerSession } from '../../../../src/api/common/server-session.js';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { watchService } from '../../../../src/api/etcd/watch-service.js';
-import type { Call, Method, StreamMethod, UnaryMethod } from '../../../../src/api/grpc/methods.js';
-import { browsing } from '../../../../src/api/quorate/methods/browsing.js';
-import type { Clock } from '../../../../src/base/clock.js';
-import { silentLog } from '../../../../src/base/log.js';
-import { StoreClosedError } from '../../../../src/base/store.js';
+import { Authorizer, type Credentials, Principal } from '../../../../src/api/auth/authorizer.ts';
+import { serviceOf } from '../../../../src/api/auth/guarded-calls.ts';
+import { LocalState } from '../../../../src/api/common/local-state.ts';
+import { ServerSession } from '../../../../src/api/common/server-session.ts';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
+import { watchService } from '../../../../src/api/etcd/watch-service.ts';
+import type { Call, Method, StreamMethod, UnaryMethod } from '../../../../src/api/grpc/methods.ts';
+import { browsing } from '../../../../src/api/quorate/methods/browsing.ts';
+import type { Clock } from '../../../../src/base/clock.ts';
+import { silentLog } from '../../../../src/base/log.ts';
+import { StoreClosedError } from '../../../../src/base/store.ts';
 import {
   Empty,
   WatchDefinition,
   WatchRequest,
   type WatchResponse,
-} from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import { statusCode } from '../../../../src/proto/grpc/grpc-status.js';
-import { decodeRequest, encode } from '../../../../src/proto/protobuf.js';
-import type { ReplicaApi } from '../../../../src/replica/api.js';
-import { nodeLogins } from '../../../../src/server/auth/node-logins.js';
-import type { ServerConfig } from '../../../../src/server/settings/config.js';
-import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
-import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.js';
-import { ApiFront } from '../../../support/api/api-front.js';
-import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.js';
-import { streamPair } from '../../../support/client/memory-stream.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, text } from '../../../support/state/fixtures.js';
+} from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import { statusCode } from '../../../../src/proto/grpc/grpc-status.ts';
+import { decodeRequest, encode } from '../../../../src/proto/protobuf.ts';
+import type { ReplicaApi } from '../../../../src/replica/api.ts';
+import { nodeLogins } from '../../../../src/server/auth/node-logins.ts';
+import type { ServerConfig } from '../../../../src/server/settings/config.ts';
+import type { AuthChange } from '../../../../src/state/commands/auth-commands.ts';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.ts';
+import { ApiFront } from '../../../support/api/api-front.ts';
+import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.ts';
+import { streamPair } from '../../../support/client/memory-stream.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, text } from '../../../support/state/fixtures.ts';
 
 const ttlMillis = 10_000;
 const here = { isOnThisHost: true };

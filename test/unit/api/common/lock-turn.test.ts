@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Backend } from '../../../../src/api/common/api.js';
-import { etcdQueueOf, LockTurn } from '../../../../src/api/common/lock-turn.js';
-import type { KeyRange, RangeResult } from '../../../../src/base/data.js';
-import { byteText } from '../../../../src/base/text/byte-text.js';
-import { wholeRange } from '../../../../src/state/commands/built-commands.js';
-import type { TxnOp } from '../../../../src/state/commands/key-commands.js';
-import { Bench, text } from '../../../support/state/fixtures.js';
+import type { Backend } from '../../../../src/api/common/api.ts';
+import { etcdQueueOf, LockTurn } from '../../../../src/api/common/lock-turn.ts';
+import type { KeyRange, RangeResult } from '../../../../src/base/data.ts';
+import { byteText } from '../../../../src/base/text/byte-text.ts';
+import { wholeRange } from '../../../../src/state/commands/built-commands.ts';
+import type { TxnOp } from '../../../../src/state/commands/key-commands.ts';
+import { Bench, text } from '../../../support/state/fixtures.ts';
 
 /** The errors of a wait that runs out. @param deletion the outcome of giving up the place */
 function givenUp(deletion: object): readonly unknown[] {

@@ -6,17 +6,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import { ServerSession } from '../../../../src/api/common/server-session.js';
-import type { ErrorCode } from '../../../../src/base/errors.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { CommandOutcome, Outcome } from '../../../../src/replica/api.js';
-import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { sample } from '../../../soak.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { bootstrapMembers } from '../../raft/checker.js';
+import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import { ServerSession } from '../../../../src/api/common/server-session.ts';
+import type { ErrorCode } from '../../../../src/base/errors.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { CommandOutcome, Outcome } from '../../../../src/replica/api.ts';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Reply } from '../../../../src/state/commands/commands.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import { sample } from '../../../soak.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { bootstrapMembers } from '../../raft/checker.ts';
 
 /** What the replica may do with a command, besides applying and answering it. */
 const faults = {

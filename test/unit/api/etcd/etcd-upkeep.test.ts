@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { EtcdUpkeep, type UpkeepSettings } from '../../../../src/api/etcd/etcd-upkeep.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import type { ReplicaApi } from '../../../../src/replica/api.js';
-import { hashText } from '../../../../src/server/settings/http-settings.js';
-import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench } from '../../../support/state/fixtures.js';
+import { EtcdUpkeep, type UpkeepSettings } from '../../../../src/api/etcd/etcd-upkeep.ts';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import type { ReplicaApi } from '../../../../src/replica/api.ts';
+import { hashText } from '../../../../src/server/settings/http-settings.ts';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench } from '../../../support/state/fixtures.ts';
 
 const defaults: UpkeepSettings = {
   advertiseClientUrls: [],

@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import type { WriteAnswer } from '../../../../src/api/common/server-session.js';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { leaseService } from '../../../../src/api/etcd/lease-service.js';
-import { LongRanges } from '../../../../src/api/etcd/long-ranges.js';
-import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import type { WriteAnswer } from '../../../../src/api/common/server-session.ts';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
+import { leaseService } from '../../../../src/api/etcd/lease-service.ts';
+import { LongRanges } from '../../../../src/api/etcd/long-ranges.ts';
+import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 function keepAliveOf(context: EtcdContext): StreamMethod {
   return leaseService(context, new LongRanges(context)).leaseKeepAlive as unknown as StreamMethod;

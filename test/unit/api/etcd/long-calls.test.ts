@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Steps } from '../../../../src/api/etcd/etcd-context.js';
-import { LongCalls } from '../../../../src/api/etcd/long-calls.js';
-import type { Call } from '../../../../src/api/grpc/methods.js';
-import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import type { Steps } from '../../../../src/api/etcd/etcd-context.ts';
+import { LongCalls } from '../../../../src/api/etcd/long-calls.ts';
+import type { Call } from '../../../../src/api/grpc/methods.ts';
+import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** A call of 100 parts of 100,000 bytes. Its client reads only when it is told to. */
 function begin(calls: LongCalls, stepped: () => void = () => undefined) {

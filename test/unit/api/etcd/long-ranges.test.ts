@@ -4,24 +4,24 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { keyValue } from '../../../../src/api/etcd/key-requests.js';
-import { kvService } from '../../../../src/api/etcd/kv-service.js';
-import { LongRanges } from '../../../../src/api/etcd/long-ranges.js';
-import type { Call } from '../../../../src/api/grpc/methods.js';
-import { lengthOf } from '../../../../src/base/encoding/join-bytes.js';
+import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
+import { keyValue } from '../../../../src/api/etcd/key-requests.ts';
+import { kvService } from '../../../../src/api/etcd/kv-service.ts';
+import { LongRanges } from '../../../../src/api/etcd/long-ranges.ts';
+import type { Call } from '../../../../src/api/grpc/methods.ts';
+import { lengthOf } from '../../../../src/base/encoding/join-bytes.ts';
 import {
   RangeRequest,
   RangeResponse,
   RangeStreamResponse,
-} from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
-import { decode, encode, type Writable } from '../../../../src/proto/protobuf.js';
-import { wholeRange } from '../../../../src/state/commands/built-commands.js';
-import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, text } from '../../../support/state/fixtures.js';
+} from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.ts';
+import { decode, encode, type Writable } from '../../../../src/proto/protobuf.ts';
+import { wholeRange } from '../../../../src/state/commands/built-commands.ts';
+import type { RangeOp } from '../../../../src/state/commands/key-commands.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, text } from '../../../support/state/fixtures.ts';
 
 const names = 'abcdefghijkl';
 const value = new Uint8Array(1_000_000);

@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { maintenanceService } from '../../../../src/api/etcd/maintenance-service.js';
-import type { UnaryMethod } from '../../../../src/api/grpc/methods.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
+import { maintenanceService } from '../../../../src/api/etcd/maintenance-service.ts';
+import type { UnaryMethod } from '../../../../src/api/grpc/methods.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** The revisions of the snapshots that are taken. The server has 1, and the cluster has 2. */
 function taken(leaderless: object | null): readonly number[] {

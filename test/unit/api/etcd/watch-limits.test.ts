@@ -4,18 +4,18 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import { type Guard, serviceOf } from '../../../../src/api/auth/guarded-calls.js';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { watchService } from '../../../../src/api/etcd/watch-service.js';
-import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.js';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import { WatchDefinition, WatchResponse } from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
-import { decode, encode, encodedPartsOf, type Writable } from '../../../../src/proto/protobuf.js';
-import type { WatchListener } from '../../../../src/replica/api.js';
-import { WatchStage } from '../../../support/replica/watch-stage.js';
-import { put, txn } from '../../../support/state/key-ops.js';
+import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import { type Guard, serviceOf } from '../../../../src/api/auth/guarded-calls.ts';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
+import { watchService } from '../../../../src/api/etcd/watch-service.ts';
+import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.ts';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import { WatchDefinition, WatchResponse } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.ts';
+import { decode, encode, encodedPartsOf, type Writable } from '../../../../src/proto/protobuf.ts';
+import type { WatchListener } from '../../../../src/replica/api.ts';
+import { WatchStage } from '../../../support/replica/watch-stage.ts';
+import { put, txn } from '../../../support/state/key-ops.ts';
 
 type Response = Writable<WatchResponse>;
 

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { WatchResponses } from '../../../../src/api/etcd/watch-responses.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { WatchResponses } from '../../../../src/api/etcd/watch-responses.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** A response of a watch with one event for each revision. */
 function responseOf(watch_id: number, ...revisions: number[]) {

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { watchService } from '../../../../src/api/etcd/watch-service.js';
-import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.js';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
+import { watchService } from '../../../../src/api/etcd/watch-service.ts';
+import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.ts';
 
 const nothing = (): void => undefined;
 

@@ -5,18 +5,18 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import { replyOf } from '../../../../src/api/common/api.js';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { etcdErrors } from '../../../../src/api/etcd/etcd-errors.js';
-import { WholeRanges, withWholeRanges } from '../../../../src/api/etcd/whole-ranges.js';
-import type { ErrorInfo } from '../../../../src/base/errors.js';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import { localReads } from '../../../../src/replica/reads/local-reads.js';
-import type { Replica } from '../../../../src/replica/replica.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, text } from '../../../support/state/fixtures.js';
-import { put, range, remove, txn } from '../../../support/state/key-ops.js';
+import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import { replyOf } from '../../../../src/api/common/api.ts';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
+import { etcdErrors } from '../../../../src/api/etcd/etcd-errors.ts';
+import { WholeRanges, withWholeRanges } from '../../../../src/api/etcd/whole-ranges.ts';
+import type { ErrorInfo } from '../../../../src/base/errors.ts';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import { localReads } from '../../../../src/replica/reads/local-reads.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, text } from '../../../support/state/fixtures.ts';
+import { put, range, remove, txn } from '../../../support/state/key-ops.ts';
 
 const op = txn([], [put('x', 'new'), remove('a'), range('a', { end: text('z') })]);
 

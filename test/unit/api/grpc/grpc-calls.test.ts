@@ -5,19 +5,19 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import { GrpcCalls, isGrpc } from '../../../../src/api/grpc/grpc-calls.js';
-import type { Call, MessageReceiver, Method } from '../../../../src/api/grpc/methods.js';
-import { ReplyRoom } from '../../../../src/api/grpc/reply-room.js';
-import { GrpcFailure, percentEncoded } from '../../../../src/proto/grpc/grpc-status.js';
+import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import { GrpcCalls, isGrpc } from '../../../../src/api/grpc/grpc-calls.ts';
+import type { Call, MessageReceiver, Method } from '../../../../src/api/grpc/methods.ts';
+import { ReplyRoom } from '../../../../src/api/grpc/reply-room.ts';
+import { GrpcFailure, percentEncoded } from '../../../../src/proto/grpc/grpc-status.ts';
 import type {
   Headers,
   Http2Stream,
   StreamListener,
-} from '../../../../src/proto/grpc/http2-stream.js';
-import { decode, encode, type MessageType } from '../../../../src/proto/protobuf.js';
-import { u32 } from '../../../support/api/http2-frames.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+} from '../../../../src/proto/grpc/http2-stream.ts';
+import { decode, encode, type MessageType } from '../../../../src/proto/protobuf.ts';
+import { u32 } from '../../../support/api/http2-frames.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 interface Num {
   readonly n: number;

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AuthorityRepair } from '../../../../src/api/http/authority-repair.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { AuthorityRepair } from '../../../../src/api/http/authority-repair.ts';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   frame,
   frameFlag,
   frameType,
   headerBlock,
   preface,
-} from '../../../support/api/http2-frames.js';
+} from '../../../support/api/http2-frames.ts';
 
 const plain = (text: string): number[] => [text.length, ...Buffer.from(text)];
 const huffman = (hex: string): number[] => [0x80 + hex.length / 2, ...Buffer.from(hex, 'hex')];

@@ -6,10 +6,10 @@ import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import type { ClientPath } from '../../../../src/api/grpc/methods.js';
-import { admit } from '../../../../src/api/http/http-exchange.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
+import type { ClientPath } from '../../../../src/api/grpc/methods.ts';
+import { admit } from '../../../../src/api/http/http-exchange.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 test('costly requests pause for the event loop, and those of lost clients are dropped', () => {
   const clock = new FakeClock();

@@ -5,13 +5,13 @@
 import { type DescMessage, fromBinary, toJson } from '@bufbuild/protobuf';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { jsonOf, requestsIn } from '../../../../src/api/http/json-messages.js';
-import { txnOpsMax } from '../../../../src/base/limits.js';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import { descriptors } from '../../../../src/proto/descriptors.js';
-import { RangeResponse, TxnResponse } from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import { LeaseTimeToLiveResponse } from '../../../../src/proto/generated/etcdserverpb/lease.js';
-import { encode } from '../../../../src/proto/protobuf.js';
+import { jsonOf, requestsIn } from '../../../../src/api/http/json-messages.ts';
+import { txnOpsMax } from '../../../../src/base/limits.ts';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import { descriptors } from '../../../../src/proto/descriptors.ts';
+import { RangeResponse, TxnResponse } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import { LeaseTimeToLiveResponse } from '../../../../src/proto/generated/etcdserverpb/lease.ts';
+import { encode } from '../../../../src/proto/protobuf.ts';
 
 const listOf = (length: number, item: string): string => `{"a":[${Array(length).fill(item)}]}`;
 

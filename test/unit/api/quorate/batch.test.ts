@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
-import { rootClient } from '../../../support/api/api-front.js';
-import { type BatchCall, call } from '../../../support/api/batch-line.js';
-import { goAwayOf, Talker } from '../../../support/api/talker.js';
-import { noLeader } from '../../../support/client/memory-cluster.js';
+import type { RangeOp } from '../../../../src/state/commands/key-commands.ts';
+import { rootClient } from '../../../support/api/api-front.ts';
+import { type BatchCall, call } from '../../../support/api/batch-line.ts';
+import { goAwayOf, Talker } from '../../../support/api/talker.ts';
+import { noLeader } from '../../../support/client/memory-cluster.ts';
 
 const key = Buffer.from('k');
 const idsOf = ({ results }: Pick<Talker, 'results'>): number[] => results.map(({ id }) => id);

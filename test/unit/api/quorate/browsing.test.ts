@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { call } from '../../../support/api/batch-line.js';
-import { Talker } from '../../../support/api/talker.js';
+import { call } from '../../../support/api/batch-line.ts';
+import { Talker } from '../../../support/api/talker.ts';
 
 test('no znode is reported as missing while a snapshot is installed', async () => {
   const talker = new Talker();

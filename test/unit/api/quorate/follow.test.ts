@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type BatchCall, call } from '../../../support/api/batch-line.js';
-import type { Message } from '../../../support/api/grpc-client.js';
-import { Talker } from '../../../support/api/talker.js';
+import { type BatchCall, call } from '../../../support/api/batch-line.ts';
+import type { Message } from '../../../support/api/grpc-client.ts';
+import { Talker } from '../../../support/api/talker.ts';
 
 /** A cluster with a writer, and a batch at one of its servers. */
 class Stage {

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { rootClient } from '../../../support/api/api-front.js';
-import { type BatchCall, call, type Result } from '../../../support/api/batch-line.js';
-import { Talker } from '../../../support/api/talker.js';
+import { rootClient } from '../../../support/api/api-front.ts';
+import { type BatchCall, call, type Result } from '../../../support/api/batch-line.ts';
+import { Talker } from '../../../support/api/talker.ts';
 
 const key = Buffer.from('k');
 const consumer = { stream: 'log', group: 'g', lease: '1' };

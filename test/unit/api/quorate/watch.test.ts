@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { WatchRequest } from '../../../../src/proto/generated/quorate/v1/quorate.js';
-import type { WatchListener } from '../../../../src/replica/api.js';
-import { type BatchCall, call } from '../../../support/api/batch-line.js';
-import { Talker } from '../../../support/api/talker.js';
+import type { WatchRequest } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
+import type { WatchListener } from '../../../../src/replica/api.ts';
+import { type BatchCall, call } from '../../../support/api/batch-line.ts';
+import { Talker } from '../../../support/api/talker.ts';
 
 const key = Buffer.from('k');
 

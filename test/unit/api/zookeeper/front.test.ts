@@ -6,12 +6,12 @@
 import { createHash } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { sample } from '../../../soak.js';
-import { digestOf, RandomRequests } from '../../../support/zookeeper/random-requests.js';
-import { type Answer, helloFrame, type ZkClient } from '../../../support/zookeeper/zk-client.js';
-import { encodeRequest, int, type Request } from '../../../support/zookeeper/zk-codec.js';
-import { FrontStage, type MemorySocket } from '../front-stage.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { sample } from '../../../soak.ts';
+import { digestOf, RandomRequests } from '../../../support/zookeeper/random-requests.ts';
+import { type Answer, helloFrame, type ZkClient } from '../../../support/zookeeper/zk-client.ts';
+import { encodeRequest, int, type Request } from '../../../support/zookeeper/zk-codec.ts';
+import { FrontStage, type MemorySocket } from '../front-stage.ts';
 
 const create = (path: string, more: Partial<Request> = {}): Request => {
   return { op: 'create', path, ...more };

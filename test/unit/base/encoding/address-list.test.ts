@@ -5,16 +5,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { addressesMax } from '../../../../src/base/encoding/address-list.js';
-import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
-import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.js';
+import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
+import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
+import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.ts';
 import {
   decodeHandshake,
   encodeHandshake,
-} from '../../../../src/transport/messages/handshake-codec.js';
-import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
-import { decodeRecord, encodeRecord } from '../../../../src/transport/messages/record-codec.js';
-import { plainFacts } from '../../../support/cluster/plain-facts.js';
+} from '../../../../src/transport/messages/handshake-codec.ts';
+import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
+import { decodeRecord, encodeRecord } from '../../../../src/transport/messages/record-codec.ts';
+import { plainFacts } from '../../../support/cluster/plain-facts.ts';
 
 const addresses = Array.from({ length: 500 }, (_, i) => `10.96.${i >> 8}.${i & 255}:5555`);
 const server = { name: 's1', version: '0.1.0', addresses };

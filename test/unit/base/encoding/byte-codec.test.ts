@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ByteReader } from '../../../../src/base/encoding/byte-reader.js';
-import { ByteWriter } from '../../../../src/base/encoding/byte-writer.js';
-import { WireError } from '../../../../src/base/encoding/wire-error.js';
+import { ByteReader } from '../../../../src/base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../../../src/base/encoding/byte-writer.ts';
+import { WireError } from '../../../../src/base/encoding/wire-error.ts';
 
 function isWireError(error: unknown): boolean {
   return error instanceof WireError && !error.message.includes('\n');

@@ -4,17 +4,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mostSpecific, prefixesOf } from '../../../../src/api/quorate/methods/prefixes.js';
-import { topReport } from '../../../../src/api/quorate/methods/top-report.js';
+import { mostSpecific, prefixesOf } from '../../../../src/api/quorate/methods/prefixes.ts';
+import { topReport } from '../../../../src/api/quorate/methods/top-report.ts';
 import {
   Activity,
   type ClientMeter,
   type EndedRequest,
-} from '../../../../src/base/metrics/activity.js';
-import { byteText, textBytes } from '../../../../src/base/text/byte-text.js';
-import { TopResponse } from '../../../../src/proto/generated/quorate/v1/quorate.js';
-import { encode } from '../../../../src/proto/protobuf.js';
-import { controlBytesMax } from '../../../../src/transport/messages/control-codec.js';
+} from '../../../../src/base/metrics/activity.ts';
+import { byteText, textBytes } from '../../../../src/base/text/byte-text.ts';
+import { TopResponse } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
+import { encode } from '../../../../src/proto/protobuf.ts';
+import { controlBytesMax } from '../../../../src/transport/messages/control-codec.ts';
 
 function stage() {
   const seen = { now: 0, lookups: 0 };

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { bucketBoundsMillis, Histogram, Meters } from '../../../../src/base/metrics/meters.js';
+import { bucketBoundsMillis, Histogram, Meters } from '../../../../src/base/metrics/meters.ts';
 
 test('a duration is in the first bucket whose bound it does not exceed', () => {
   const near = bucketBoundsMillis.flatMap((bound) => [bound * 0.999, bound, bound * 1.001]);

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { fromUtf8Text, utf8Text } from '../../../../src/base/text/byte-text.js';
-import { excerpt, finderOf } from '../../../../src/base/text/excerpts.js';
+import { fromUtf8Text, utf8Text } from '../../../../src/base/text/byte-text.ts';
+import { excerpt, finderOf } from '../../../../src/base/text/excerpts.ts';
 
 test('letters match in either case, at their position in bytes, and match nothing else', () => {
   for (const [wanted, text, at] of [

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nearName } from '../../../../src/base/text/near-name.js';
+import { nearName } from '../../../../src/base/text/near-name.ts';
 
 const known = [
   'timeoutMillis',

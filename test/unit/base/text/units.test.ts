@@ -10,7 +10,7 @@ import {
   mebibyte,
   parseDuration,
   parseSize,
-} from '../../../../src/base/text/units.js';
+} from '../../../../src/base/text/units.ts';
 
 test('a duration has a unit, unless the caller knows one', () => {
   const rows: readonly (readonly [string, number | null])[] = [

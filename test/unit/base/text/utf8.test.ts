@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decodeUtf8, encodeUtf8, utf8Bytes, utf8Length } from '../../../../src/base/text/utf8.js';
+import { decodeUtf8, encodeUtf8, utf8Bytes, utf8Length } from '../../../../src/base/text/utf8.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

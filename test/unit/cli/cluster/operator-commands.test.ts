@@ -11,16 +11,16 @@ import {
   policyText,
   unknownServer,
   whyText,
-} from '../../../../src/cli/cluster/operator-commands.js';
-import { membersText, statusText } from '../../../../src/cli/cluster/status-text.js';
-import { type Watched, watchedMembers, watchedStatus } from '../../../../src/cli/cluster/watch.js';
-import { describeError, exitCodeOf, exitCodes } from '../../../../src/cli/common/error-text.js';
+} from '../../../../src/cli/cluster/operator-commands.ts';
+import { membersText, statusText } from '../../../../src/cli/cluster/status-text.ts';
+import { type Watched, watchedMembers, watchedStatus } from '../../../../src/cli/cluster/watch.ts';
+import { describeError, exitCodeOf, exitCodes } from '../../../../src/cli/common/error-text.ts';
 import type {
   ClusterStatus,
   MemberStatus,
   PlanReport,
-} from '../../../../src/proto/client/client-messages.js';
-import { toleranceText } from '../../../../src/proto/client/tolerance-text.js';
+} from '../../../../src/proto/client/client-messages.ts';
+import { toleranceText } from '../../../../src/proto/client/tolerance-text.ts';
 
 function linesOf(watched: Watched, before: ClusterStatus | null, status: ClusterStatus) {
   return watched.changes(before, status).map(({ line }) => line);

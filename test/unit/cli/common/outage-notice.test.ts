@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.js';
-import { withOutageNotice } from '../../../../src/cli/common/outage-notice.js';
-import type { Client } from '../../../../src/client/client.js';
+import { QuorateError } from '../../../../src/base/errors.ts';
+import { withOutageNotice } from '../../../../src/cli/common/outage-notice.ts';
+import type { Client } from '../../../../src/client/client.ts';
 
 /** What is said while the server in use answers so, look by look. */
 async function saidAbout(answers: readonly (string | null | Error)[]): Promise<readonly string[]> {

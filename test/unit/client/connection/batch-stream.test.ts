@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createClientDialer } from '../../../../src/client/connection/client-dialer.js';
-import type { ClientStream } from '../../../../src/transport/transport.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { quick, rejection } from '../../../support/transport/contract-world.js';
-import { type Server, startServer } from '../../../support/transport/hostile-world.js';
-import { bytes, realClock, text, within } from '../../../support/transport/transport-world.js';
+import { createClientDialer } from '../../../../src/client/connection/client-dialer.ts';
+import type { ClientStream } from '../../../../src/transport/transport.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { quick, rejection } from '../../../support/transport/contract-world.ts';
+import { type Server, startServer } from '../../../support/transport/hostile-world.ts';
+import { bytes, realClock, text, within } from '../../../support/transport/transport-world.ts';
 
 /** Runs a test with both ends of a stream. */
 function withStream(

@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.js';
-import { Rng } from '../../../../src/base/rng.js';
-import { Search, Targets } from '../../../../src/client/connection/search.js';
-import { three } from '../../../support/client/world.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { QuorateError } from '../../../../src/base/errors.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import { Search, Targets } from '../../../../src/client/connection/search.ts';
+import { three } from '../../../support/client/world.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** What becomes of a dial: it is rejected; a server of another cluster answers; nobody accepts it;
  * it is accepted, and answered so many milliseconds later. */

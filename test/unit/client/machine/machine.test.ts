@@ -4,17 +4,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../../src/base/errors.js';
-import { newBooks } from '../../../../src/client/machine/ledger.js';
-import { streamsOf } from '../../../../src/client/machine/records.js';
-import { Snapshots } from '../../../../src/client/machine/snapshots.js';
-import { until } from '../../../../src/client/support/abort.js';
-import type { MachineOptions } from '../../../../src/client/types/machine-shapes.js';
-import { type Command, operationsOf } from '../../../../src/state/commands/commands.js';
-import { MemoryBackup } from '../../../support/client/memory-backup.js';
-import { MemoryCluster } from '../../../support/client/memory-cluster.js';
-import { pinnedClient } from '../../../support/client/pinned-client.js';
-import { error, errorOf, world } from '../../../support/client/world.js';
+import type { QuorateError } from '../../../../src/base/errors.ts';
+import { newBooks } from '../../../../src/client/machine/ledger.ts';
+import { streamsOf } from '../../../../src/client/machine/records.ts';
+import { Snapshots } from '../../../../src/client/machine/snapshots.ts';
+import { until } from '../../../../src/client/support/abort.ts';
+import type { MachineOptions } from '../../../../src/client/types/machine-shapes.ts';
+import { type Command, operationsOf } from '../../../../src/state/commands/commands.ts';
+import { MemoryBackup } from '../../../support/client/memory-backup.ts';
+import { MemoryCluster } from '../../../support/client/memory-cluster.ts';
+import { pinnedClient } from '../../../support/client/pinned-client.ts';
+import { error, errorOf, world } from '../../../support/client/world.ts';
 
 const names = streamsOf('list');
 

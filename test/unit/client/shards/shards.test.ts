@@ -4,15 +4,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.js';
-import { until } from '../../../../src/client/support/abort.js';
+import { QuorateError } from '../../../../src/base/errors.ts';
+import { until } from '../../../../src/client/support/abort.ts';
 import type {
   ShardHandler,
   ShardLock,
   ShardsOptions,
-} from '../../../../src/client/types/shard-shapes.js';
-import { pinnedClient } from '../../../support/client/pinned-client.js';
-import { errorOf, world } from '../../../support/client/world.js';
+} from '../../../../src/client/types/shard-shapes.ts';
+import { pinnedClient } from '../../../support/client/pinned-client.ts';
+import { errorOf, world } from '../../../support/client/world.ts';
 
 /** Participants with a server each. A shard with two valid locks fails the test. */
 function stage(count: number) {

@@ -5,7 +5,7 @@
 import { getEventListeners } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FirstAbort } from '../../../../src/client/support/abort.js';
+import { FirstAbort } from '../../../../src/client/support/abort.ts';
 
 test('the first of them aborts it, with its reason; later ones change nothing', () => {
   const [one, other] = [new AbortController(), new AbortController()];

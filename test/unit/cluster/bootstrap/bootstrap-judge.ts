@@ -6,11 +6,11 @@
 
 import { createHash } from 'node:crypto';
 import * as assert from 'uvu/assert';
-import { clusterIdOf } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import { clusterIdOf } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
 import type {
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../../src/proto/peer/bootstrap-record.js';
+} from '../../../../src/proto/peer/bootstrap-record.ts';
 
 /** SHA-256, hex. */
 export const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

@@ -9,7 +9,7 @@ import {
   type Candidate,
   chosenBootstrapMembers,
   keyOf,
-} from '../../../../src/cluster/bootstrap/rules/bootstrap-candidates.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-candidates.ts';
 import {
   bootstrapBase,
   bootstrapMemberId,
@@ -20,10 +20,10 @@ import {
   recordBytes,
   signRecord,
   validateRecord,
-} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
-import type { BootstrapMember } from '../../../../src/proto/peer/bootstrap-record.js';
-import { hash } from './bootstrap-judge.js';
-import { falseSigner } from './bootstrap-world.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { BootstrapMember } from '../../../../src/proto/peer/bootstrap-record.ts';
+import { hash } from './bootstrap-judge.ts';
+import { falseSigner } from './bootstrap-world.ts';
 
 const bootstrapMember = (letter: string): BootstrapMember => {
   return { peerId: `peer-${letter}`, incarnation: `aa${letter}`, name: letter };

@@ -6,33 +6,33 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { PeerAddresses } from '../../../../src/base/encoding/address-list.js';
-import { Rng } from '../../../../src/base/rng.js';
+import type { PeerAddresses } from '../../../../src/base/encoding/address-list.ts';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   BootstrapRunner,
   type BootstrapStore,
-} from '../../../../src/cluster/bootstrap/bootstrap-runner.js';
-import { ClusterFormation } from '../../../../src/cluster/bootstrap/cluster-formation.js';
+} from '../../../../src/cluster/bootstrap/bootstrap-runner.ts';
+import { ClusterFormation } from '../../../../src/cluster/bootstrap/cluster-formation.ts';
 import {
   bootstrapRecord,
   signRecord,
-} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
-import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { ControlRequests } from '../../../../src/cluster/operator/control-requests.js';
-import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.js';
-import type { Membership } from '../../../../src/raft/types.js';
-import { Refs } from '../../../../src/replica/consensus/driver.js';
-import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.js';
-import { Peers } from '../../../../src/replica/links/peers.js';
-import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
-import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.js';
-import type { Transport } from '../../../../src/transport/transport.js';
-import { FaultlessNetwork } from '../../../sim/env/faultless-network.js';
-import { ListedSource } from '../../../support/replica/listed-source.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
-import { hash } from './bootstrap-judge.js';
-import { falseSigner } from './bootstrap-world.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import { ControlRequests } from '../../../../src/cluster/operator/control-requests.ts';
+import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.ts';
+import type { Membership } from '../../../../src/raft/types.ts';
+import { Refs } from '../../../../src/replica/consensus/driver.ts';
+import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.ts';
+import { Peers } from '../../../../src/replica/links/peers.ts';
+import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
+import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
+import { FaultlessNetwork } from '../../../sim/env/faultless-network.ts';
+import { ListedSource } from '../../../support/replica/listed-source.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
+import { hash } from './bootstrap-judge.ts';
+import { falseSigner } from './bootstrap-world.ts';
 
 const diskMillis = 5;
 const logOpened = {} as OpenedLog;

@@ -5,26 +5,26 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Bootstrap } from '../../../../src/cluster/bootstrap/rules/bootstrap.js';
+import { Bootstrap } from '../../../../src/cluster/bootstrap/rules/bootstrap.ts';
 import type {
   BootstrapInput,
   BootstrapOptions,
   BootstrapOutput,
   SeenServer,
   Sighting,
-} from '../../../../src/cluster/bootstrap/rules/bootstrap-io.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-io.ts';
 import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
 import type {
   BootstrapMember,
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../../src/proto/peer/bootstrap-record.js';
-import { hash } from './bootstrap-judge.js';
-import { falseSigner } from './bootstrap-world.js';
+} from '../../../../src/proto/peer/bootstrap-record.ts';
+import { hash } from './bootstrap-judge.ts';
+import { falseSigner } from './bootstrap-world.ts';
 
 const bootstrapMember = (name: string): BootstrapMember => ({
   peerId: `p${name}`,

@@ -7,14 +7,14 @@
 
 import { createHash } from 'node:crypto';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Signer } from '../../../../src/base/signer.js';
-import { Bootstrap } from '../../../../src/cluster/bootstrap/rules/bootstrap.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Signer } from '../../../../src/base/signer.ts';
+import { Bootstrap } from '../../../../src/cluster/bootstrap/rules/bootstrap.ts';
 import type {
   BootstrapInput,
   BootstrapOutput,
-} from '../../../../src/cluster/bootstrap/rules/bootstrap-io.js';
-import { BootstrapChecker, type Directory, hash } from './bootstrap-judge.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-io.ts';
+import { BootstrapChecker, type Directory, hash } from './bootstrap-judge.ts';
 
 /** Signatures that only tests believe in. */
 export function falseSigner(self: string): Signer {

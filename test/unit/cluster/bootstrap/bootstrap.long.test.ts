@@ -6,8 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { sample } from '../../../soak.js';
-import { BootstrapWorld, chaosOf, type Server } from './bootstrap-world.js';
+import { sample } from '../../../soak.ts';
+import { BootstrapWorld, chaosOf, type Server } from './bootstrap-world.ts';
 
 /** A world after its troubles: all servers run and see one another. */
 function healed(count: number, expect: number, seed: number, wipe = 0): BootstrapWorld {

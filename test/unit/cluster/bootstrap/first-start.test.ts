@@ -9,11 +9,11 @@ import {
   type FoundCluster,
   firstStep,
   type Survey,
-} from '../../../../src/cluster/bootstrap/rules/first-start.js';
+} from '../../../../src/cluster/bootstrap/rules/first-start.ts';
 import type {
   ClusterRelation,
   StartupState,
-} from '../../../../src/transport/messages/discovery-answers.js';
+} from '../../../../src/transport/messages/discovery-answers.ts';
 
 function clusterOf(text: string): FoundCluster {
   const [clusterId = '', relation] = text.split(':');

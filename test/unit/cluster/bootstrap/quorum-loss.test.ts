@@ -10,8 +10,8 @@ import {
   rebuildLosses,
   type Survivor,
   votingMembers,
-} from '../../../../src/cluster/bootstrap/rules/quorum-loss.js';
-import type { Configuration, MemberId } from '../../../../src/raft/types.js';
+} from '../../../../src/cluster/bootstrap/rules/quorum-loss.ts';
+import type { Configuration, MemberId } from '../../../../src/raft/types.ts';
 
 function configuration(
   voters: readonly MemberId[],

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   type ReachedServer,
   type RestoredView,
   restoredClusterId,
   restoredStep,
-} from '../../../../src/cluster/bootstrap/rules/restored-start.js';
-import type { RestoredReport } from '../../../../src/transport/messages/handshake.js';
-import { sample } from '../../../soak.js';
+} from '../../../../src/cluster/bootstrap/rules/restored-start.ts';
+import type { RestoredReport } from '../../../../src/transport/messages/handshake.ts';
+import { sample } from '../../../soak.ts';
 
 function reportOf(number: number, group: readonly string[] = [], backup = 'a'): RestoredReport {
   const clusterId = restoredClusterId(String(number).repeat(64), backup.repeat(64));

@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type LogFields, silentLog } from '../../../../src/base/log.js';
-import { VoteReport } from '../../../../src/cluster/bootstrap/vote-report.js';
-import type { MemberStatus } from '../../../../src/proto/client/client-messages.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { type LogFields, silentLog } from '../../../../src/base/log.ts';
+import { VoteReport } from '../../../../src/cluster/bootstrap/vote-report.ts';
+import type { MemberStatus } from '../../../../src/proto/client/client-messages.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 test('a server says that it does not vote, and later what its cluster tolerates', () => {
   const log = new EventLog();

@@ -4,14 +4,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.js';
+import { QuorateError } from '../../../../src/base/errors.ts';
 import {
   AddressProber,
   type AddressProberDeps,
-} from '../../../../src/cluster/discovery/address-prober.js';
-import { HandshakeRejectedError } from '../../../../src/transport/transport.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { handshake } from './strangers.js';
+} from '../../../../src/cluster/discovery/address-prober.ts';
+import { HandshakeRejectedError } from '../../../../src/transport/transport.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { handshake } from './strangers.ts';
 
 /** A network in which the host of an address says what happens there. */
 function stage(clusterId: string | null = null) {

@@ -6,25 +6,25 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
-} from '../../../../src/cluster/bootstrap/cluster-formation.js';
-import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { ControlRequests } from '../../../../src/cluster/operator/control-requests.js';
-import { Refs } from '../../../../src/replica/consensus/driver.js';
-import { Peers } from '../../../../src/replica/links/peers.js';
-import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
+} from '../../../../src/cluster/bootstrap/cluster-formation.ts';
+import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import { ControlRequests } from '../../../../src/cluster/operator/control-requests.ts';
+import { Refs } from '../../../../src/replica/consensus/driver.ts';
+import { Peers } from '../../../../src/replica/links/peers.ts';
+import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
 import type {
   ControlMessage,
   DiscoveryReply,
-} from '../../../../src/transport/messages/peer-messages.js';
-import type { Transport } from '../../../../src/transport/transport.js';
-import { FaultlessNetwork } from '../../../sim/env/faultless-network.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
-import { deaf, handshake } from './strangers.js';
+} from '../../../../src/transport/messages/peer-messages.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
+import { FaultlessNetwork } from '../../../sim/env/faultless-network.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
+import { deaf, handshake } from './strangers.ts';
 
 /** A network with one server that looks, at `s1:1`. */
 class Stage {

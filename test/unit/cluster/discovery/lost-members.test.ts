@@ -5,20 +5,20 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
-import { LostMembers } from '../../../../src/cluster/discovery/lost-members.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import type { MemberInfo } from '../../../../src/raft/types.js';
-import { Peers } from '../../../../src/replica/links/peers.js';
-import type { Replica } from '../../../../src/replica/replica.js';
-import type { Tombstone } from '../../../../src/state/snapshots/state-rows.js';
-import type { ClusterRelation } from '../../../../src/transport/messages/discovery-answers.js';
-import type { Transport } from '../../../../src/transport/transport.js';
-import { FaultlessNetwork } from '../../../sim/env/faultless-network.js';
-import { ListedSource } from '../../../support/replica/listed-source.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
-import { noGossip } from '../no-gossip.js';
-import { deaf, handshake } from './strangers.js';
+import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
+import { LostMembers } from '../../../../src/cluster/discovery/lost-members.ts';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import type { MemberInfo } from '../../../../src/raft/types.ts';
+import { Peers } from '../../../../src/replica/links/peers.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
+import type { Tombstone } from '../../../../src/state/snapshots/state-rows.ts';
+import type { ClusterRelation } from '../../../../src/transport/messages/discovery-answers.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
+import { FaultlessNetwork } from '../../../sim/env/faultless-network.ts';
+import { ListedSource } from '../../../support/replica/listed-source.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
+import { noGossip } from '../no-gossip.ts';
+import { deaf, handshake } from './strangers.ts';
 
 /** Member s2 of a cluster of s1 and s2, of which s1 was at `10.0.0.1:5555`. */
 class Stage {

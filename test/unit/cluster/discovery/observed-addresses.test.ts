@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Peers, peerProtocol } from '../../../../src/replica/links/peers.js';
-import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { Peers, peerProtocol } from '../../../../src/replica/links/peers.ts';
+import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const handshake: Handshake = {
   protocol: peerProtocol,

@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ProbedServer } from '../../../../src/cluster/discovery/address-prober.js';
-import { haltIfReplaced } from '../../../../src/cluster/discovery/replacement.js';
-import type { Replica } from '../../../../src/replica/replica.js';
+import type { ProbedServer } from '../../../../src/cluster/discovery/address-prober.ts';
+import { haltIfReplaced } from '../../../../src/cluster/discovery/replacement.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
 
 function halts(address: string, replaced: string, silentMillis: number): boolean {
   let isHalted = false;

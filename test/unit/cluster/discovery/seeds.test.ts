@@ -5,20 +5,20 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Log } from '../../../../src/base/log.js';
+import type { Log } from '../../../../src/base/log.ts';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
   type ClusterFormationOptions,
-} from '../../../../src/cluster/bootstrap/cluster-formation.js';
+} from '../../../../src/cluster/bootstrap/cluster-formation.ts';
 import {
   AddressProber,
   type AddressProberDeps,
-} from '../../../../src/cluster/discovery/address-prober.js';
-import { PeerSearch, type PeerSearchDeps } from '../../../../src/cluster/discovery/peer-search.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { ListedSource } from '../../../support/replica/listed-source.js';
+} from '../../../../src/cluster/discovery/address-prober.ts';
+import { PeerSearch, type PeerSearchDeps } from '../../../../src/cluster/discovery/peer-search.ts';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { ListedSource } from '../../../support/replica/listed-source.ts';
 
 const nothing = (): void => {};
 const away = new Error('away');

@@ -2,8 +2,8 @@
  * What servers of tests say and hear when a test does not care.
  */
 
-import { peerProtocol } from '../../../../src/replica/links/peers.js';
-import type { Handshake, TransportHandlers } from '../../../../src/transport/transport.js';
+import { peerProtocol } from '../../../../src/replica/links/peers.ts';
+import type { Handshake, TransportHandlers } from '../../../../src/transport/transport.ts';
 
 /** The handshake of server s1, which is in no cluster. */
 export const handshake: Handshake = {

@@ -5,17 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AntiEntropy, type GossipSender } from '../../../../src/cluster/gossip/gossip-sender.js';
-import { OwnRecord } from '../../../../src/cluster/gossip/record-verifier.js';
-import { Liveness } from '../../../../src/cluster/gossip/rules/liveness.js';
-import { RecordTable } from '../../../../src/cluster/gossip/rules/table.js';
-import type { GossipBody } from '../../../../src/transport/messages/gossip-codec.js';
+import { AntiEntropy, type GossipSender } from '../../../../src/cluster/gossip/gossip-sender.ts';
+import { OwnRecord } from '../../../../src/cluster/gossip/record-verifier.ts';
+import { Liveness } from '../../../../src/cluster/gossip/rules/liveness.ts';
+import { RecordTable } from '../../../../src/cluster/gossip/rules/table.ts';
+import type { GossipBody } from '../../../../src/transport/messages/gossip-codec.ts';
 import type {
   MemberRecord,
   MembershipUpdate,
-} from '../../../../src/transport/messages/member-record.js';
-import { simSigner } from '../../../sim/env/sim-signer.js';
-import { plainFacts } from '../../../support/cluster/plain-facts.js';
+} from '../../../../src/transport/messages/member-record.ts';
+import { simSigner } from '../../../sim/env/sim-signer.ts';
+import { plainFacts } from '../../../support/cluster/plain-facts.ts';
 
 const facts = {
   incarnation: 'aa'.repeat(8),

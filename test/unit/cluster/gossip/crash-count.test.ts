@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inMacroTask } from '../../../sim/env/scheduler.js';
-import { GossipWorld } from '../../../support/replica/gossip-world.js';
+import { inMacroTask } from '../../../sim/env/scheduler.ts';
+import { GossipWorld } from '../../../support/replica/gossip-world.ts';
 
 /** Runs `work` with three servers that know each other. */
 function worldTest(name: string, work: (world: GossipWorld) => void): void {

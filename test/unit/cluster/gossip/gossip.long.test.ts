@@ -11,10 +11,10 @@ import {
   encodeRecord,
   encodeSignedRecord,
   signedBytes,
-} from '../../../../src/transport/messages/record-codec.js';
-import { inMacroTask } from '../../../sim/env/scheduler.js';
-import { simSigner } from '../../../sim/env/sim-signer.js';
-import { GossipWorld } from '../../../support/replica/gossip-world.js';
+} from '../../../../src/transport/messages/record-codec.ts';
+import { inMacroTask } from '../../../sim/env/scheduler.ts';
+import { simSigner } from '../../../sim/env/sim-signer.ts';
+import { GossipWorld } from '../../../support/replica/gossip-world.ts';
 
 /** Runs `work` where the scheduler can drain promises. */
 function worldTest(name: string, work: () => void): void {

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Liveness } from '../../../../src/cluster/gossip/rules/liveness.js';
-import type { MembershipUpdate } from '../../../../src/transport/messages/member-record.js';
+import { Liveness } from '../../../../src/cluster/gossip/rules/liveness.ts';
+import type { MembershipUpdate } from '../../../../src/transport/messages/member-record.ts';
 
 const options = { suspicionMillisMin: 1000, suspicionMillisMax: 4000 };
 

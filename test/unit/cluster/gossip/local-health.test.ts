@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import {
   LocalHealth,
   type ProbeOutcome,
-} from '../../../../src/cluster/gossip/rules/local-health.js';
+} from '../../../../src/cluster/gossip/rules/local-health.ts';
 
 const answered: ProbeOutcome = { answered: true, relaysAsked: 0, relaysReceived: 0 };
 const alone: ProbeOutcome = { answered: false, relaysAsked: 3, relaysReceived: 0 };

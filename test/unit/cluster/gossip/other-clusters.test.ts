@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { OtherClusters } from '../../../../src/cluster/gossip/other-clusters.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { OtherClusters } from '../../../../src/cluster/gossip/other-clusters.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const foreign = { clusterName: 'main', clusterId: 'c2', name: 'x', addresses: ['a:1'] };
 

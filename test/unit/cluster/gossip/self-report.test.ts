@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SelfReport } from '../../../../src/cluster/gossip/self-report.js';
-import type { VoterLinks } from '../../../../src/replica/consensus/round-trip-tracker.js';
-import type { WriteTimes } from '../../../../src/storage/log/log-store.js';
-import { WriteTimer } from '../../../../src/storage/log/write-timer.js';
-import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { SelfReport } from '../../../../src/cluster/gossip/self-report.ts';
+import type { VoterLinks } from '../../../../src/replica/consensus/round-trip-tracker.ts';
+import type { WriteTimes } from '../../../../src/storage/log/log-store.ts';
+import { WriteTimer } from '../../../../src/storage/log/write-timer.ts';
+import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 /** A member whose disk, and whose standbys, a test moves. */
 class Stage {

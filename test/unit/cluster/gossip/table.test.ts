@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { RecordTable, unknownPeersMax } from '../../../../src/cluster/gossip/rules/table.js';
-import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
-import { plainFacts } from '../../../support/cluster/plain-facts.js';
+import { RecordTable, unknownPeersMax } from '../../../../src/cluster/gossip/rules/table.ts';
+import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
+import { plainFacts } from '../../../support/cluster/plain-facts.ts';
 
 const owner = { peerId: 'self', clusterName: 'main' };
 const clusterId = 'c1'.repeat(8);

@@ -8,11 +8,11 @@ import {
   frameUpdatesMax,
   timesMaxFor,
   UpdateQueue,
-} from '../../../../src/cluster/gossip/rules/update-queue.js';
+} from '../../../../src/cluster/gossip/rules/update-queue.ts';
 import type {
   MemberRecord,
   MembershipUpdate,
-} from '../../../../src/transport/messages/member-record.js';
+} from '../../../../src/transport/messages/member-record.ts';
 
 function update(subject: string, given: Partial<MembershipUpdate> = {}): MembershipUpdate {
   return { kind: 'suspect', subject, sequence: 1, reporter: 'a', ...given };

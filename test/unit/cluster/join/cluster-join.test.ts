@@ -5,17 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.js';
-import { Rng } from '../../../../src/base/rng.js';
-import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { ClusterJoin } from '../../../../src/cluster/join/cluster-join.js';
-import { ControlRequests } from '../../../../src/cluster/operator/control-requests.js';
-import { Refs } from '../../../../src/replica/consensus/driver.js';
-import type { Peers } from '../../../../src/replica/links/peers.js';
-import type { Transport } from '../../../../src/transport/transport.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { QuorateError } from '../../../../src/base/errors.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import { ClusterJoin } from '../../../../src/cluster/join/cluster-join.ts';
+import { ControlRequests } from '../../../../src/cluster/operator/control-requests.ts';
+import { Refs } from '../../../../src/replica/consensus/driver.ts';
+import type { Peers } from '../../../../src/replica/links/peers.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 /** Who answers where: a cluster id, null for a server in none, undefined for nobody. The id
  * `rejects` is a server that rejects the handshake, and `hangs` an address without any answer. */

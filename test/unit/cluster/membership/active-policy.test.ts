@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import type { PolicyState } from '../../../../src/state/snapshots/state-rows.js';
+import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import type { PolicyState } from '../../../../src/state/snapshots/state-rows.ts';
 
 const base = { ...defaultPolicy, stabilisationMillis: 300 };
 

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { planDrain, whyNotStop } from '../../../../src/cluster/membership/planner/draining.js';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { dead, silent, stepsOf, well, world } from './planner-world.js';
+import { planDrain, whyNotStop } from '../../../../src/cluster/membership/planner/draining.ts';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { dead, silent, stepsOf, well, world } from './planner-world.ts';
 
 const five = [1, 2, 3, 4, 5];
 

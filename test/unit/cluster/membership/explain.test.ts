@@ -7,10 +7,10 @@ import * as assert from 'uvu/assert';
 import {
   explainPlan,
   explainRemovals,
-} from '../../../../src/cluster/membership/planner/explain.js';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { explainMember, unknownMember } from '../../../../src/cluster/membership/planner/why.js';
-import { dead, longDead, reporting, silent, well, world } from './planner-world.js';
+} from '../../../../src/cluster/membership/planner/explain.ts';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { explainMember, unknownMember } from '../../../../src/cluster/membership/planner/why.ts';
+import { dead, longDead, reporting, silent, well, world } from './planner-world.ts';
 
 const place = { term: 4, configurationIndex: 17, busy: null };
 const young = { ...well, healthyForMillis: 2400 };

@@ -6,13 +6,13 @@
  * The model keeps its own count of what must hold at every change; `faults` says what did not.
  */
 
-import { planLeave } from '../../../../src/cluster/membership/planner/leaving.js';
-import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { plan } from '../../../../src/cluster/membership/planner/planner.js';
-import type { MembershipPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.js';
-import type { Configuration, MemberChange, MemberId } from '../../../../src/raft/types.js';
-import { well } from './planner-world.js';
+import { planLeave } from '../../../../src/cluster/membership/planner/leaving.ts';
+import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
+import type { MembershipPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.ts';
+import type { Configuration, MemberChange, MemberId } from '../../../../src/raft/types.ts';
+import { well } from './planner-world.ts';
 
 /** How long a joining server takes to catch up, milliseconds. */
 const catchUpMillis = 3000;

@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { evictFull, evictLearner } from '../../../../src/cluster/membership/planner/eviction.js';
-import { sharedNames } from '../../../../src/cluster/membership/planner/member-health.js';
-import type { Plan, PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { placeVoters } from '../../../../src/cluster/membership/planner/voters.js';
-import type { MemberChange, MemberId } from '../../../../src/raft/types.js';
-import { mayRejoin } from '../../../../src/state/cluster/may-rejoin.js';
-import { dead, deadFor, longDead, reporting, silent, well, world } from './planner-world.js';
+import { evictFull, evictLearner } from '../../../../src/cluster/membership/planner/eviction.ts';
+import { sharedNames } from '../../../../src/cluster/membership/planner/member-health.ts';
+import type { Plan, PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { placeVoters } from '../../../../src/cluster/membership/planner/voters.ts';
+import type { MemberChange, MemberId } from '../../../../src/raft/types.ts';
+import { mayRejoin } from '../../../../src/state/cluster/may-rejoin.ts';
+import { dead, deadFor, longDead, reporting, silent, well, world } from './planner-world.ts';
 
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });
 const demote = (id: MemberId): MemberChange => ({ op: 'demote', id });

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { givesUpFor } from '../../../../src/cluster/bootstrap/rules/giving-up.js';
-import { nameStatus } from '../../../../src/cluster/membership/planner/member-health.js';
-import { deadFor, silent, well, world } from './planner-world.js';
+import { givesUpFor } from '../../../../src/cluster/bootstrap/rules/giving-up.ts';
+import { nameStatus } from '../../../../src/cluster/membership/planner/member-health.ts';
+import { deadFor, silent, well, world } from './planner-world.ts';
 
 const nameRows = [
   ['nobody has the name', 's9', well, 'free'],

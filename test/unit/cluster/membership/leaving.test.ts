@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { planLeave } from '../../../../src/cluster/membership/planner/leaving.js';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import type { MemberId } from '../../../../src/raft/types.js';
-import { dead, reporting, silent, stepsOf, well, world } from './planner-world.js';
+import { planLeave } from '../../../../src/cluster/membership/planner/leaving.ts';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import type { MemberId } from '../../../../src/raft/types.ts';
+import { dead, reporting, silent, stepsOf, well, world } from './planner-world.ts';
 
 const young = { ...well, healthyForMillis: 4999 };
 

@@ -12,9 +12,9 @@ import {
   isReady,
   symptomsOf,
   whyPaused,
-} from '../../../../src/cluster/membership/planner/member-health.js';
-import type { MemberView } from '../../../../src/cluster/membership/planner/plan.js';
-import { dead, deadFor, silent, well, world } from './planner-world.js';
+} from '../../../../src/cluster/membership/planner/member-health.ts';
+import type { MemberView } from '../../../../src/cluster/membership/planner/plan.ts';
+import { dead, deadFor, silent, well, world } from './planner-world.ts';
 
 test('a learner is ready when it is well for the stabilisation time and has caught up', () => {
   const rows: readonly [string, MemberView, boolean, boolean][] = [

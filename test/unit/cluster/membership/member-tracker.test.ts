@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MemberTracker } from '../../../../src/cluster/membership/member-tracker.js';
-import type { MemberView } from '../../../../src/cluster/membership/planner/plan.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import type { CoreStatus } from '../../../../src/raft/core.js';
-import { plainReport, well } from './planner-world.js';
+import { MemberTracker } from '../../../../src/cluster/membership/member-tracker.ts';
+import type { MemberView } from '../../../../src/cluster/membership/planner/plan.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import type { CoreStatus } from '../../../../src/raft/core.ts';
+import { plainReport, well } from './planner-world.ts';
 
 /** A core's status in which member 7 stands so. */
 function status(match: number, recentlyActive: boolean, lastIndex = 100, commit = 0): CoreStatus {

@@ -6,8 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { answer, Stage, tickMillis } from './runner-stage.js';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { answer, Stage, tickMillis } from './runner-stage.ts';
 
 test('a dead voter is swapped when both witnesses agree for the whole wait', () => {
   const stage = new Stage([1, 2, 3], [4]);

@@ -8,12 +8,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { plan } from '../../../../src/cluster/membership/planner/planner.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.js';
-import { longDead, reporting, well, world } from './planner-world.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.ts';
+import { longDead, reporting, well, world } from './planner-world.ts';
 
 /** Server `n` of a cluster is member `n + 1`. Sets of servers are bit masks. */
 interface Server {

@@ -8,9 +8,9 @@ import type {
   MemberView,
   Plan,
   PlannerInput,
-} from '../../../../src/cluster/membership/planner/plan.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import type { Configuration, MemberId } from '../../../../src/raft/types.js';
+} from '../../../../src/cluster/membership/planner/plan.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import type { Configuration, MemberId } from '../../../../src/raft/types.ts';
 
 /** The report of a healthy server without a zone, on a machine of its own. */
 export const plainReport: MemberReport = {

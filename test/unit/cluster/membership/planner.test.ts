@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { plan } from '../../../../src/cluster/membership/planner/planner.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { dead, deadFor, longDead, silent, stepsOf, well, world } from './planner-world.js';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { dead, deadFor, longDead, silent, stepsOf, well, world } from './planner-world.ts';
 
 const young = { ...well, healthyForMillis: 4999 };
 

@@ -5,19 +5,19 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { plan } from '../../../../src/cluster/membership/planner/planner.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.ts';
 import {
   type Placed,
   whyNotPreferred,
   whyNotSafest,
-} from '../../../sim/checkers/placement-checker.js';
-import { drawZones, type Place, pick } from '../../../sim/zones.js';
-import { sample } from '../../../soak.js';
-import { reporting, world } from './planner-world.js';
+} from '../../../sim/checkers/placement-checker.ts';
+import { drawZones, type Place, pick } from '../../../sim/zones.ts';
+import { sample } from '../../../soak.ts';
+import { reporting, world } from './planner-world.ts';
 
 const clusters = sample(2000, 10_000);
 /** With more, the checker takes most of the time. */

@@ -4,16 +4,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
 import {
   oddAtMost,
   quorumError,
   votersAfter,
   votersLeast,
-} from '../../../../src/cluster/membership/planner/quorums.js';
-import { tolerated } from '../../../../src/cluster/membership/planner/tolerance.js';
-import type { MemberChange, MemberId } from '../../../../src/raft/types.js';
-import { dead, silent, world } from './planner-world.js';
+} from '../../../../src/cluster/membership/planner/quorums.ts';
+import { tolerated } from '../../../../src/cluster/membership/planner/tolerance.ts';
+import type { MemberChange, MemberId } from '../../../../src/raft/types.ts';
+import { dead, silent, world } from './planner-world.ts';
 
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });
 const demote = (id: MemberId): MemberChange => ({ op: 'demote', id });

@@ -3,25 +3,25 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { Log } from '../../../../src/base/log.js';
-import { Rng } from '../../../../src/base/rng.js';
-import { MembershipRunner } from '../../../../src/cluster/membership/membership-runner.js';
+import type { Log } from '../../../../src/base/log.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import { MembershipRunner } from '../../../../src/cluster/membership/membership-runner.ts';
 import type {
   GossipStatus,
   MemberReport,
-} from '../../../../src/cluster/membership/planner/plan.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.js';
-import type { CoreStatus, RaftCore } from '../../../../src/raft/core.js';
-import type { Configuration, MemberChange, MemberId } from '../../../../src/raft/types.js';
-import type { Outcome } from '../../../../src/replica/api.js';
+} from '../../../../src/cluster/membership/planner/plan.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.ts';
+import type { CoreStatus, RaftCore } from '../../../../src/raft/core.ts';
+import type { Configuration, MemberChange, MemberId } from '../../../../src/raft/types.ts';
+import type { Outcome } from '../../../../src/replica/api.ts';
 import {
   type Driver,
   Refs,
   type RejectedRequest,
-} from '../../../../src/replica/consensus/driver.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { plainReport } from './planner-world.js';
+} from '../../../../src/replica/consensus/driver.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { plainReport } from './planner-world.ts';
 
 /** The length of a tick. */
 export const tickMillis = 50;

@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { whyNotStop } from '../../../../src/cluster/membership/planner/draining.js';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { planStop } from '../../../../src/cluster/membership/planner/stopping.js';
-import { mayRejoin } from '../../../../src/state/cluster/may-rejoin.js';
-import { dead, reporting, silent, stepsOf, well, world } from './planner-world.js';
+import { whyNotStop } from '../../../../src/cluster/membership/planner/draining.ts';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { planStop } from '../../../../src/cluster/membership/planner/stopping.ts';
+import { mayRejoin } from '../../../../src/state/cluster/may-rejoin.ts';
+import { dead, reporting, silent, stepsOf, well, world } from './planner-world.ts';
 
 const stops = reporting({ phase: 'stopping' });
 const leaves = reporting({ phase: 'leaving' });

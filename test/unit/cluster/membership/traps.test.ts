@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { planLeave } from '../../../../src/cluster/membership/planner/leaving.js';
-import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { plan } from '../../../../src/cluster/membership/planner/planner.js';
-import type { MemberId } from '../../../../src/raft/types.js';
-import { deadFor, longDead, silent, well, world } from './planner-world.js';
+import { planLeave } from '../../../../src/cluster/membership/planner/leaving.ts';
+import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
+import type { MemberId } from '../../../../src/raft/types.ts';
+import { deadFor, longDead, silent, well, world } from './planner-world.ts';
 
 /** The rule that keeps the leader from a change, or from taking `member` out. */
 function ruleOf(input: PlannerInput, member: MemberId | null = null): string {

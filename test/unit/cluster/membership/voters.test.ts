@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isReady } from '../../../../src/cluster/membership/planner/member-health.js';
-import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
-import { plan } from '../../../../src/cluster/membership/planner/planner.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import { dead, deadFor, reporting, silent, stepsOf, well, world } from './planner-world.js';
+import { isReady } from '../../../../src/cluster/membership/planner/member-health.ts';
+import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
+import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { dead, deadFor, reporting, silent, stepsOf, well, world } from './planner-world.ts';
 
 const three = { policy: { ...defaultPolicy, votersWanted: 3 } };
 const five = [1, 2, 3, 4, 5];

@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { Inbox } from '../../../../src/cluster/messages/inbox.js';
-import { type Miss, Outbox } from '../../../../src/cluster/messages/outbox.js';
-import type { MessageEnvelope } from '../../../../src/transport/messages/envelope-codec.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { Inbox } from '../../../../src/cluster/messages/inbox.ts';
+import { type Miss, Outbox } from '../../../../src/cluster/messages/outbox.ts';
+import type { MessageEnvelope } from '../../../../src/transport/messages/envelope-codec.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** A sender whose window holds `window` empty messages, and its receiver. */
 class Stage {

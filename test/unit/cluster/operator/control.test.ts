@@ -6,20 +6,20 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { PeerAddresses } from '../../../../src/base/encoding/address-list.js';
-import { Rng } from '../../../../src/base/rng.js';
-import { Control, type ControlDeps } from '../../../../src/cluster/operator/control.js';
+import type { PeerAddresses } from '../../../../src/base/encoding/address-list.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import { Control, type ControlDeps } from '../../../../src/cluster/operator/control.ts';
 import type {
   LeaderMethod,
   OperatorRequest,
-} from '../../../../src/proto/client/operator-methods.js';
-import { Refs } from '../../../../src/replica/consensus/driver.js';
-import type { Replica } from '../../../../src/replica/replica.js';
-import { givenUpError } from '../../../../src/state/cluster/lifecycle.js';
-import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
-import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
+} from '../../../../src/proto/client/operator-methods.ts';
+import { Refs } from '../../../../src/replica/consensus/driver.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
+import { givenUpError } from '../../../../src/state/cluster/lifecycle.ts';
+import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
+import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
 
 const book = [{ peerId: 'q1', addresses: ['10.0.0.1:5', '127.0.0.1:5'] }];
 

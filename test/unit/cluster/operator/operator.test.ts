@@ -6,19 +6,19 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.js';
-import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
-import type { Control } from '../../../../src/cluster/operator/control.js';
-import { Operator } from '../../../../src/cluster/operator/operator.js';
-import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.js';
+import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.ts';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import type { Control } from '../../../../src/cluster/operator/control.ts';
+import { Operator } from '../../../../src/cluster/operator/operator.ts';
+import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.ts';
 import type {
   OperatorRequest,
   OperatorResponse,
-} from '../../../../src/proto/client/operator-methods.js';
-import type { Outcome } from '../../../../src/replica/api.js';
-import type { Replica } from '../../../../src/replica/replica.js';
-import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { Bench, configurationOf } from '../../../support/state/fixtures.js';
+} from '../../../../src/proto/client/operator-methods.ts';
+import type { Outcome } from '../../../../src/replica/api.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { Bench, configurationOf } from '../../../support/state/fixtures.ts';
 
 const noLeader = { code: 'NO_LEADER', message: 'no leader is known' } as const;
 

@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Message } from '../../../../src/raft/messages.js';
-import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
-import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { elect, loneCore, persistAll, report, sent } from '../../raft/lone-core.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Message } from '../../../../src/raft/messages.ts';
+import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.ts';
+import type { LogStore } from '../../../../src/storage/log/log-store.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { elect, loneCore, persistAll, report, sent } from '../../raft/lone-core.ts';
 
 const tickMillis = 10;
 

@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Configuration } from '../../../../src/raft/types.js';
-import { LeaderTracker, whyNoLeader } from '../../../../src/replica/leader-tracker.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
+import type { Configuration } from '../../../../src/raft/types.ts';
+import { LeaderTracker, whyNoLeader } from '../../../../src/replica/leader-tracker.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
+import { CollectedLog } from '../../../support/transport/transport-world.ts';
 
 /** Why member 1 knows no leader. */
 function why(configuration: Configuration, ...reachable: readonly number[]) {

@@ -5,19 +5,19 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { durationText } from '../../../../src/base/text/units.js';
-import type { ClusterReplica } from '../../../../src/cluster/membership/membership-runner.js';
-import { clusterStatus, type StatusSources } from '../../../../src/cluster/wiring/status.js';
+import { durationText } from '../../../../src/base/text/units.ts';
+import type { ClusterReplica } from '../../../../src/cluster/membership/membership-runner.ts';
+import { clusterStatus, type StatusSources } from '../../../../src/cluster/wiring/status.ts';
 import type {
   ClusterStatus,
   SnapshotOnItsWay,
-} from '../../../../src/proto/client/client-messages.js';
-import type { Configuration } from '../../../../src/raft/types.js';
-import type { ScrubReport } from '../../../../src/replica/health/scrub-report.js';
-import type { Peers } from '../../../../src/replica/links/peers.js';
-import type { MemberRecord, Standbys } from '../../../../src/transport/messages/member-record.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
-import { noGossip } from '../no-gossip.js';
+} from '../../../../src/proto/client/client-messages.ts';
+import type { Configuration } from '../../../../src/raft/types.ts';
+import type { ScrubReport } from '../../../../src/replica/health/scrub-report.ts';
+import type { Peers } from '../../../../src/replica/links/peers.ts';
+import type { MemberRecord, Standbys } from '../../../../src/transport/messages/member-record.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
+import { noGossip } from '../no-gossip.ts';
 
 /** For how long each peer has been silent; one that is not here never was heard. */
 type Silence = Readonly<Record<string, number>>;

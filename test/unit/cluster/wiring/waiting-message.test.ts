@@ -9,10 +9,10 @@ import {
   ClusterFormation,
   type ClusterFormationDeps,
   WaitingMessage,
-} from '../../../../src/cluster/bootstrap/cluster-formation.js';
-import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+} from '../../../../src/cluster/bootstrap/cluster-formation.ts';
+import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 // [seconds, the parts, said?], told one after the other
 const rows: readonly (readonly [string, readonly (readonly [number, string, boolean])[]])[] = [

@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
 import {
   addressesForRemote,
   errorForRemote,
   statusForRemote,
-} from '../../../../src/proto/client/remote-view.js';
-import { controlForRemote } from '../../../../src/transport/messages/control-codec.js';
+} from '../../../../src/proto/client/remote-view.ts';
+import { controlForRemote } from '../../../../src/transport/messages/control-codec.ts';
 
 const addresses = ['10.0.0.1:5', '127.0.0.1:5', '127.0.1.1:5', '[::1]:5', 'localhost:5', 'db1:5'];
 const reported = ['10.0.0.1:5', 'db1:5'];

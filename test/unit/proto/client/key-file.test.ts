@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { base64 } from '../../../../src/cli/text/printable.js';
-import { type KeyFileError, readKeyFile } from '../../../../src/proto/client/key-file.js';
+import { base64 } from '../../../../src/cli/text/printable.ts';
+import { type KeyFileError, readKeyFile } from '../../../../src/proto/client/key-file.ts';
 
 /** Each key as `line:key=value@lease`, and then the error, if there is one. */
 async function read(parts: Iterable<string | Uint8Array>): Promise<string[]> {

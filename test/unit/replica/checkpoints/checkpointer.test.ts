@@ -4,35 +4,35 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type RowChanges, StoreDamageError, type StoreError } from '../../../../src/base/store.js';
-import type { CoreStatus } from '../../../../src/raft/status.js';
+import { type RowChanges, StoreDamageError, type StoreError } from '../../../../src/base/store.ts';
+import type { CoreStatus } from '../../../../src/raft/status.ts';
 import {
   checkpointHeader,
   restoreCheckpoint,
-} from '../../../../src/replica/checkpoints/checkpoint.js';
+} from '../../../../src/replica/checkpoints/checkpoint.ts';
 import {
   Checkpointer,
   checkpointDefaults,
-} from '../../../../src/replica/checkpoints/checkpointer.js';
+} from '../../../../src/replica/checkpoints/checkpointer.ts';
 import {
   GuardedStore,
   guardedClock,
   guardedDisk,
-} from '../../../../src/replica/checkpoints/guarded-store.js';
-import { machineSink } from '../../../../src/replica/consensus/restore.js';
-import { Machine, MachineParts } from '../../../../src/state/machine.js';
-import { Rows, rowsIn } from '../../../../src/state/rows/rows.js';
-import { numberKey, table, withPrefix } from '../../../../src/state/rows/tables.js';
-import { StateChunks } from '../../../../src/state/snapshots/state-codec.js';
-import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench as MachineBench, text } from '../../../support/state/fixtures.js';
-import { range, txn } from '../../../support/state/key-ops.js';
-import { stateHash } from '../../../support/state/state-hash.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { base, EventLog } from '../../../support/storage/wal-fixture.js';
-import { applyPuts } from '../puts.js';
+} from '../../../../src/replica/checkpoints/guarded-store.ts';
+import { machineSink } from '../../../../src/replica/consensus/restore.ts';
+import { Machine, MachineParts } from '../../../../src/state/machine.ts';
+import { Rows, rowsIn } from '../../../../src/state/rows/rows.ts';
+import { numberKey, table, withPrefix } from '../../../../src/state/rows/tables.ts';
+import { StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
+import type { DiskError } from '../../../../src/storage/disk/disk.ts';
+import { MemoryStore } from '../../../sim/env/memory-store.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench as MachineBench, text } from '../../../support/state/fixtures.ts';
+import { range, txn } from '../../../support/state/key-ops.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { base, EventLog } from '../../../support/storage/wal-fixture.ts';
+import { applyPuts } from '../puts.ts';
 
 class FailingStore extends MemoryStore {
   error: StoreError | null = null;

@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { openState, type StoreDirectory } from '../../../../src/replica/checkpoints/open-state.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { FailingStore } from '../../../support/storage/failing-store.js';
-import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
-import { emptyLog, withSnapshot } from '../with-snapshot.js';
+import { openState, type StoreDirectory } from '../../../../src/replica/checkpoints/open-state.ts';
+import { MemoryStore } from '../../../sim/env/memory-store.ts';
+import { FailingStore } from '../../../support/storage/failing-store.ts';
+import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.ts';
+import { emptyLog, withSnapshot } from '../with-snapshot.ts';
 
 /** Builds the state of a snapshot in `store`. @returns `opened`, or the error */
 function buildIn(store: MemoryStore): string {

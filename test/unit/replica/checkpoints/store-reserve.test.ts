@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { StoreError } from '../../../../src/base/store.js';
-import { StoreReserve } from '../../../../src/replica/checkpoints/store-reserve.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import type { StoreError } from '../../../../src/base/store.ts';
+import { StoreReserve } from '../../../../src/replica/checkpoints/store-reserve.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 const mebibyte = 2 ** 20;
 

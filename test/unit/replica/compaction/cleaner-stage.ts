@@ -4,16 +4,16 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { Index } from '../../../../src/raft/types.js';
-import { SegmentCleaner } from '../../../../src/replica/compaction/segment-cleaner.js';
-import { RecordReader } from '../../../../src/replica/reads/record-reader.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { Machine } from '../../../../src/state/machine.js';
-import type { ArchiveFile, LogStore } from '../../../../src/storage/log/log-store.js';
-import { text } from '../../../support/state/fixtures.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { base, command, WalFixture } from '../../../support/storage/wal-fixture.js';
+import type { Index } from '../../../../src/raft/types.ts';
+import { SegmentCleaner } from '../../../../src/replica/compaction/segment-cleaner.ts';
+import { RecordReader } from '../../../../src/replica/reads/record-reader.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import type { ArchiveFile, LogStore } from '../../../../src/storage/log/log-store.ts';
+import { text } from '../../../support/state/fixtures.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { base, command, WalFixture } from '../../../support/storage/wal-fixture.ts';
 
 /** Length of a segment, bytes. */
 export const segmentBytesMax = 16_384;

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import {
   type MeasuredFile,
   planCleaning,
-} from '../../../../src/replica/compaction/cleaning-plan.js';
+} from '../../../../src/replica/compaction/cleaning-plan.ts';
 
 const mebibyte = 1024 * 1024;
 const segmentBytes = 64 * mebibyte;

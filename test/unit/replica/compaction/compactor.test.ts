@@ -5,13 +5,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CoreStatus } from '../../../../src/raft/core.js';
-import type { Index } from '../../../../src/raft/types.js';
-import { Compactor } from '../../../../src/replica/compaction/compactor.js';
-import type { IndexRange } from '../../../../src/storage/log/log-store.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, base } from '../../../support/state/fixtures.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import type { CoreStatus } from '../../../../src/raft/core.ts';
+import type { Index } from '../../../../src/raft/types.ts';
+import { Compactor } from '../../../../src/replica/compaction/compactor.ts';
+import type { IndexRange } from '../../../../src/storage/log/log-store.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, base } from '../../../support/state/fixtures.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 type Follower = { state?: string; match: Index; ticksSinceContact?: number };
 

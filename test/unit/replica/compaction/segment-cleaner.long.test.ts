@@ -5,18 +5,18 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { ViewEndedError } from '../../../../src/base/store.js';
-import type { ArchiveFile } from '../../../../src/storage/log/log-store.js';
-import { Scrubber } from '../../../../src/storage/log/scrubber.js';
-import { checkLog, type Finding } from '../../../../src/storage/offline/log-check.js';
-import { segmentPath } from '../../../../src/storage/segments/segment-files.js';
-import { sample } from '../../../soak.js';
-import { text } from '../../../support/state/fixtures.js';
-import type { Fate } from '../../../support/storage/memory-disk.js';
-import { untilIdle } from '../../../support/storage/until-idle.js';
-import { checksum } from '../../../support/storage/wal-fixture.js';
-import { CleanerStage, putOf, segmentBytesMax } from './cleaner-stage.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { ViewEndedError } from '../../../../src/base/store.ts';
+import type { ArchiveFile } from '../../../../src/storage/log/log-store.ts';
+import { Scrubber } from '../../../../src/storage/log/scrubber.ts';
+import { checkLog, type Finding } from '../../../../src/storage/offline/log-check.ts';
+import { segmentPath } from '../../../../src/storage/segments/segment-files.ts';
+import { sample } from '../../../soak.ts';
+import { text } from '../../../support/state/fixtures.ts';
+import type { Fate } from '../../../support/storage/memory-disk.ts';
+import { untilIdle } from '../../../support/storage/until-idle.ts';
+import { checksum } from '../../../support/storage/wal-fixture.ts';
+import { CleanerStage, putOf, segmentBytesMax } from './cleaner-stage.ts';
 
 /** A log whose archive has about so many segments, with one record in each. */
 function sparse(segments: number): CleanerStage {

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RaftCore } from '../../../../src/raft/core.js';
-import type { Entry } from '../../../../src/raft/types.js';
-import { Applier } from '../../../../src/replica/consensus/applier.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { Machine } from '../../../../src/state/machine.js';
-import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { base } from '../../../support/storage/wal-fixture.js';
-import { entry } from '../../raft/lone-core.js';
+import type { RaftCore } from '../../../../src/raft/core.ts';
+import type { Entry } from '../../../../src/raft/types.ts';
+import { Applier } from '../../../../src/replica/consensus/applier.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import type { LogStore } from '../../../../src/storage/log/log-store.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { base } from '../../../support/storage/wal-fixture.ts';
+import { entry } from '../../raft/lone-core.ts';
 
 const append = encodeCommand({
   op: 'append',

@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorCode } from '../../../../src/base/errors.js';
-import { Combiner } from '../../../../src/replica/consensus/combiner.js';
-import { type UntaggedCommand, withTag } from '../../../../src/state/commands/built-commands.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, outcome, text } from '../../../support/state/fixtures.js';
+import type { ErrorCode } from '../../../../src/base/errors.ts';
+import { Combiner } from '../../../../src/replica/consensus/combiner.ts';
+import { type UntaggedCommand, withTag } from '../../../../src/state/commands/built-commands.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, outcome, text } from '../../../support/state/fixtures.ts';
 
 const put = { op: 'put', key: text('k'), value: text('v'), lease: 0, prevKv: false } as const;
 const deletion = { op: 'deleteRange', key: put.key, end: null, prevKv: false } as const;

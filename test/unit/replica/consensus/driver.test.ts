@@ -5,13 +5,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RaftCore } from '../../../../src/raft/core.js';
-import type { Effect } from '../../../../src/raft/effects.js';
-import type { Input } from '../../../../src/raft/inputs.js';
-import type { Message } from '../../../../src/raft/messages.js';
-import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
-import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import type { RaftCore } from '../../../../src/raft/core.ts';
+import type { Effect } from '../../../../src/raft/effects.ts';
+import type { Input } from '../../../../src/raft/inputs.ts';
+import type { Message } from '../../../../src/raft/messages.ts';
+import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.ts';
+import type { LogStore } from '../../../../src/storage/log/log-store.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** A driver over puppets. */
 class Stage {

@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Entry } from '../../../../src/raft/types.js';
+import type { Entry } from '../../../../src/raft/types.ts';
 import {
   PendingAuth,
   type PendingAuthDeps,
-} from '../../../../src/replica/consensus/pending-auth.js';
-import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
+} from '../../../../src/replica/consensus/pending-auth.ts';
+import type { AuthChange } from '../../../../src/state/commands/auth-commands.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 
 const enable = { kind: 'enable', tokenKey: Uint8Array.of(1) } as const;
 const deleteUser = { kind: 'deleteUser', user: 'ann' } as const;

@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import { type Driver, Refs } from '../../../../src/replica/consensus/driver.js';
-import { Reads } from '../../../../src/replica/consensus/reads.js';
-import { heapBytes } from '../../../support/api/live-memory.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import { type Driver, Refs } from '../../../../src/replica/consensus/driver.ts';
+import { Reads } from '../../../../src/replica/consensus/reads.ts';
+import { heapBytes } from '../../../support/api/live-memory.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** The barriers of a server that has applied up to index 10. */
 class Stage {

@@ -5,17 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorInfo } from '../../../../src/base/errors.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Input, Proposal } from '../../../../src/raft/inputs.js';
-import type { Outcome } from '../../../../src/replica/api.js';
-import { type Driver, Refs } from '../../../../src/replica/consensus/driver.js';
-import { Requests } from '../../../../src/replica/consensus/requests.js';
-import type { Admission } from '../../../../src/replica/health/state-quota.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { entry } from '../../raft/lone-core.js';
+import type { ErrorInfo } from '../../../../src/base/errors.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Input, Proposal } from '../../../../src/raft/inputs.ts';
+import type { Outcome } from '../../../../src/replica/api.ts';
+import { type Driver, Refs } from '../../../../src/replica/consensus/driver.ts';
+import { Requests } from '../../../../src/replica/consensus/requests.ts';
+import type { Admission } from '../../../../src/replica/health/state-quota.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Reply } from '../../../../src/state/commands/commands.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { entry } from '../../raft/lone-core.ts';
 
 const reply: Reply = { kind: 'closed', index: 9, term: 2 };
 const command = encodeCommand({ op: 'closeSession', session: 1 });

@@ -5,17 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LogBase } from '../../../../src/raft/types.js';
-import { misfit, restoreMachine } from '../../../../src/replica/consensus/restore.js';
-import type { Machine } from '../../../../src/state/machine.js';
-import type { RecoveredLog } from '../../../../src/storage/log/log-store.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
-import { stateHash } from '../../../support/state/state-hash.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
-import { base } from '../../../support/storage/wal-fixture.js';
-import { emptyLog, withSnapshot } from '../with-snapshot.js';
+import type { LogBase } from '../../../../src/raft/types.ts';
+import { misfit, restoreMachine } from '../../../../src/replica/consensus/restore.ts';
+import type { Machine } from '../../../../src/state/machine.ts';
+import type { RecoveredLog } from '../../../../src/storage/log/log-store.ts';
+import { MemoryStore } from '../../../sim/env/memory-store.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.ts';
+import { base } from '../../../support/storage/wal-fixture.ts';
+import { emptyLog, withSnapshot } from '../with-snapshot.ts';
 
 /** A log of term 1. */
 function logOf(lastIndex: number, given: Partial<RecoveredLog> = {}): RecoveredLog {

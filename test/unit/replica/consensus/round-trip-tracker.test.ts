@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Configuration } from '../../../../src/raft/types.js';
+import type { Configuration } from '../../../../src/raft/types.ts';
 import {
   RoundTripTracker,
   type RoundTripTrackerDeps,
-} from '../../../../src/replica/consensus/round-trip-tracker.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
+} from '../../../../src/replica/consensus/round-trip-tracker.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
 
 /** The round trips from p1, milliseconds. It has no link to other peers. */
 type Times = Readonly<Record<string, number>>;

@@ -5,17 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CoreStatus } from '../../../../src/raft/core.js';
-import type { Outcome } from '../../../../src/replica/api.js';
-import { VersionGate } from '../../../../src/replica/consensus/version-gate.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { type MachineVersions, machineVersions } from '../../../../src/state/versions.js';
-import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
-import { base, EventLog } from '../../../support/storage/wal-fixture.js';
+import type { CoreStatus } from '../../../../src/raft/core.ts';
+import type { Outcome } from '../../../../src/replica/api.ts';
+import { VersionGate } from '../../../../src/replica/consensus/version-gate.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Reply } from '../../../../src/state/commands/commands.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import { type MachineVersions, machineVersions } from '../../../../src/state/versions.ts';
+import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
+import { base, EventLog } from '../../../support/storage/wal-fixture.ts';
 
 /** In this world `put` comes with version 2. */
 const versions: MachineVersions = {

@@ -2,15 +2,15 @@
  * The alarm of a full disk by itself: what tests of it share.
  */
 
-import type { ErrorInfo } from '../../../../src/base/errors.js';
-import type { DiskFitness } from '../../../../src/proto/client/problems.js';
-import type { RaftCore } from '../../../../src/raft/core.js';
-import type { Configuration, MemberId } from '../../../../src/raft/types.js';
-import { DiskAlarm } from '../../../../src/replica/health/disk-alarm.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Shortage } from '../../../../src/storage/log/log-store.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { configurationOf } from '../../raft/lone-core.js';
+import type { ErrorInfo } from '../../../../src/base/errors.ts';
+import type { DiskFitness } from '../../../../src/proto/client/problems.ts';
+import type { RaftCore } from '../../../../src/raft/core.ts';
+import type { Configuration, MemberId } from '../../../../src/raft/types.ts';
+import { DiskAlarm } from '../../../../src/replica/health/disk-alarm.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Shortage } from '../../../../src/storage/log/log-store.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { configurationOf } from '../../raft/lone-core.ts';
 
 /** A disk without space. */
 export const shortage: Shortage = {

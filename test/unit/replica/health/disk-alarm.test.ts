@@ -6,18 +6,18 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RaftCore } from '../../../../src/raft/core.js';
-import type { Effect } from '../../../../src/raft/effects.js';
-import type { Input } from '../../../../src/raft/inputs.js';
-import type { Message } from '../../../../src/raft/messages.js';
-import type { MemberId } from '../../../../src/raft/types.js';
-import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { WalFixture } from '../../../support/storage/wal-fixture.js';
-import { configurationOf, entry, loneCore } from '../../raft/lone-core.js';
-import { peerOf, Stage, shortage } from './alarm-stage.js';
+import type { RaftCore } from '../../../../src/raft/core.ts';
+import type { Effect } from '../../../../src/raft/effects.ts';
+import type { Input } from '../../../../src/raft/inputs.ts';
+import type { Message } from '../../../../src/raft/messages.ts';
+import type { MemberId } from '../../../../src/raft/types.ts';
+import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { WalFixture } from '../../../support/storage/wal-fixture.ts';
+import { configurationOf, entry, loneCore } from '../../raft/lone-core.ts';
+import { peerOf, Stage, shortage } from './alarm-stage.ts';
 
 test('it is said once when it begins and once when it ends, with what to do', () => {
   const stage = new Stage();

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { configurationOf, entry } from '../../raft/lone-core.js';
-import { append, longTrim, peerOf, Stage, shortage, trim } from './alarm-stage.js';
+import { configurationOf, entry } from '../../raft/lone-core.ts';
+import { append, longTrim, peerOf, Stage, shortage, trim } from './alarm-stage.ts';
 
 test('a leader without space takes what frees some, for as long as that can be written', () => {
   const stage = new Stage();

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FullMembers, type FullMembersDeps } from '../../../../src/replica/health/full-members.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { FullMembers, type FullMembersDeps } from '../../../../src/replica/health/full-members.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** Member 1 with a state of 1000 bytes, and what member 2 reports. */
 class Stage {

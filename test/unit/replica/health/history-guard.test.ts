@@ -5,16 +5,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Message } from '../../../../src/raft/messages.js';
-import type { Entry } from '../../../../src/raft/types.js';
-import type { Outcome } from '../../../../src/replica/api.js';
-import { HistoryGuard } from '../../../../src/replica/health/history-guard.js';
+import type { Message } from '../../../../src/raft/messages.ts';
+import type { Entry } from '../../../../src/raft/types.ts';
+import type { Outcome } from '../../../../src/replica/api.ts';
+import { HistoryGuard } from '../../../../src/replica/health/history-guard.ts';
 import {
   type MemberNotes,
   type NotesStore,
   noNotes,
-} from '../../../../src/storage/codecs/notes-codec.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+} from '../../../../src/storage/codecs/notes-codec.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** A member whose log has entries of these terms, from index 1 on. Member 1 leads. */
 class Stage {

@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ScrubReport } from '../../../../src/replica/health/scrub-report.js';
-import type { Scrub, ScrubFinding, ScrubListener } from '../../../../src/storage/log/log-store.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
+import { ScrubReport } from '../../../../src/replica/health/scrub-report.ts';
+import type { Scrub, ScrubFinding, ScrubListener } from '../../../../src/storage/log/log-store.ts';
+import { CollectedLog } from '../../../support/transport/transport-world.ts';
 
 const finding: ScrubFinding = {
   kind: 'log',

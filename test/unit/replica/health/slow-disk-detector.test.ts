@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SlowDiskDetector } from '../../../../src/cluster/gossip/self-report.js';
-import { WriteTimer } from '../../../../src/storage/log/write-timer.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { SlowDiskDetector } from '../../../../src/cluster/gossip/self-report.ts';
+import { WriteTimer } from '../../../../src/storage/log/write-timer.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** A second of a disk: so many writes, and how long they took together, milliseconds. */
 type Second = readonly [writes: number, millis: number];

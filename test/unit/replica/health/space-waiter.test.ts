@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LogBase, Membership } from '../../../../src/raft/types.js';
-import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.js';
-import { SpaceWaiter } from '../../../../src/replica/health/space-waiter.js';
-import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import type { LogBase, Membership } from '../../../../src/raft/types.ts';
+import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.ts';
+import { SpaceWaiter } from '../../../../src/replica/health/space-waiter.ts';
+import type { DiskError } from '../../../../src/storage/disk/disk.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const [own, base, opened] = [{} as Membership, {} as LogBase, {} as OpenedLog];
 const full = { code: 'ENOSPC', message: 'write: ENOSPC' };

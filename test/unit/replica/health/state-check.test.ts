@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CoreStatus } from '../../../../src/raft/core.js';
-import { StateCheck, StateHashing } from '../../../../src/replica/health/state-check.js';
-import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { Machine } from '../../../../src/state/machine.js';
-import type { MemberRecord, StateHash } from '../../../../src/transport/messages/member-record.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, configurationOf } from '../../../support/state/fixtures.js';
-import { base, EventLog } from '../../../support/storage/wal-fixture.js';
+import type { CoreStatus } from '../../../../src/raft/core.ts';
+import { StateCheck, StateHashing } from '../../../../src/replica/health/state-check.ts';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import type { MemberRecord, StateHash } from '../../../../src/transport/messages/member-record.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, configurationOf } from '../../../support/state/fixtures.ts';
+import { base, EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const other = 'f'.repeat(32);
 

@@ -7,8 +7,8 @@ import * as assert from 'uvu/assert';
 import {
   comparedMembersOf,
   compareStates,
-} from '../../../../src/replica/health/state-comparison.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
+} from '../../../../src/replica/health/state-comparison.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
 
 type Row = readonly [what: string, reported: string, verdict: string, names?: string];
 

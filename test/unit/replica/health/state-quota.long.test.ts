@@ -5,22 +5,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type StateBounds, StateQuota } from '../../../../src/replica/health/state-quota.js';
-import type { DiskSpace } from '../../../../src/replica/part-deps.js';
-import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, text } from '../../../support/state/fixtures.js';
-import { remove, txn } from '../../../support/state/key-ops.js';
+import { type StateBounds, StateQuota } from '../../../../src/replica/health/state-quota.ts';
+import type { DiskSpace } from '../../../../src/replica/part-deps.ts';
+import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, text } from '../../../support/state/fixtures.ts';
+import { remove, txn } from '../../../support/state/key-ops.ts';
 import {
   consume,
   replyOf,
   untagged,
   type Way,
   waysToStore,
-} from '../../../support/state/ways-to-store.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+} from '../../../support/state/ways-to-store.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const mebibyte = 1024 * 1024;
 

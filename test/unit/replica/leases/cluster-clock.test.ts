@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClusterClock } from '../../../../src/replica/leases/cluster-clock.js';
-import { inMacroTask } from '../../../sim/env/scheduler.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { GossipWorld } from '../../../support/replica/gossip-world.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { ClusterClock } from '../../../../src/replica/leases/cluster-clock.ts';
+import { inMacroTask } from '../../../sim/env/scheduler.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { GossipWorld } from '../../../support/replica/gossip-world.ts';
+import { configurationOf } from '../../../support/state/fixtures.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const day = 86_400_000;
 

@@ -4,14 +4,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LeaseId } from '../../../../src/base/lease-id.js';
-import { leasesPerCommandMax } from '../../../../src/base/limits.js';
-import type { CommandOutcome } from '../../../../src/replica/api.js';
-import { isKeepalive } from '../../../../src/replica/consensus/requests.js';
-import { Keepalives } from '../../../../src/replica/leases/lease-manager.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import type { LeaseId } from '../../../../src/base/lease-id.ts';
+import { leasesPerCommandMax } from '../../../../src/base/limits.ts';
+import type { CommandOutcome } from '../../../../src/replica/api.ts';
+import { isKeepalive } from '../../../../src/replica/consensus/requests.ts';
+import { Keepalives } from '../../../../src/replica/leases/lease-manager.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Reply } from '../../../../src/state/commands/commands.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 const error = { code: 'NO_LEADER', message: 'none' } as const;
 

@@ -6,17 +6,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { noMember } from '../../../../src/raft/types.js';
-import type { CommandOutcome } from '../../../../src/replica/api.js';
-import { LeaseManager } from '../../../../src/replica/leases/lease-manager.js';
-import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
-import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.js';
-import { Leases } from '../../../../src/state/leases/leases.js';
-import { MachineParts } from '../../../../src/state/machine.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { entry } from '../../raft/lone-core.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { noMember } from '../../../../src/raft/types.ts';
+import type { CommandOutcome } from '../../../../src/replica/api.ts';
+import { LeaseManager } from '../../../../src/replica/leases/lease-manager.ts';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Reply } from '../../../../src/state/commands/commands.ts';
+import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.ts';
+import { Leases } from '../../../../src/state/leases/leases.ts';
+import { MachineParts } from '../../../../src/state/machine.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { entry } from '../../raft/lone-core.ts';
 
 const noKeys = new MachineParts().store;
 

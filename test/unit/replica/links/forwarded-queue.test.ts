@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 const write = encodeCommand({ op: 'registerSession' });
 

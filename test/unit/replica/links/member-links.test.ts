@@ -4,14 +4,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Append } from '../../../../src/raft/messages.js';
-import type { Entry, Membership } from '../../../../src/raft/types.js';
-import type { Requests } from '../../../../src/replica/consensus/requests.js';
-import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.js';
-import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.js';
-import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.js';
-import { encodeMessage } from '../../../../src/transport/messages/message-codec.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import type { Append } from '../../../../src/raft/messages.ts';
+import type { Entry, Membership } from '../../../../src/raft/types.ts';
+import type { Requests } from '../../../../src/replica/consensus/requests.ts';
+import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.ts';
+import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.ts';
+import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.ts';
+import { encodeMessage } from '../../../../src/transport/messages/message-codec.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 function linksWith(transport: Partial<MemberLinksDeps['transport']>): MemberLinks {
   const self = { memberId: 1, clusterId: 'c' } as Membership;

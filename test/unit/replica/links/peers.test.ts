@@ -5,16 +5,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Configuration } from '../../../../src/raft/types.js';
+import type { Configuration } from '../../../../src/raft/types.ts';
 import {
   Peers,
   type PeersDeps,
   peerProtocol,
   type SelfIdentity,
-} from '../../../../src/replica/links/peers.js';
-import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+} from '../../../../src/replica/links/peers.ts';
+import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const configuration: Configuration = {
   voters: [1, 2, 3],

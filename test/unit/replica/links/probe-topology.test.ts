@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Configuration } from '../../../../src/raft/types.js';
-import { probeTopology } from '../../../../src/replica/links/probe-topology.js';
+import type { Configuration } from '../../../../src/raft/types.ts';
+import { probeTopology } from '../../../../src/replica/links/probe-topology.ts';
 
 function cluster(count: number, voters: number): Configuration {
   const ids = Array.from({ length: count }, (_, i) => i + 1);

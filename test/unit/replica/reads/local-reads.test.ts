@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ErrorInfo } from '../../../../src/base/errors.js';
-import type { Consistency } from '../../../../src/proto/client/client-messages.js';
-import { localReads } from '../../../../src/replica/reads/local-reads.js';
-import type { Replica } from '../../../../src/replica/replica.js';
-import type { RangeOp, TxnOp } from '../../../../src/state/commands/key-commands.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench } from '../../../support/state/fixtures.js';
-import { range, txn } from '../../../support/state/key-ops.js';
+import type { ErrorInfo } from '../../../../src/base/errors.ts';
+import type { Consistency } from '../../../../src/proto/client/client-messages.ts';
+import { localReads } from '../../../../src/replica/reads/local-reads.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
+import type { RangeOp, TxnOp } from '../../../../src/state/commands/key-commands.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench } from '../../../support/state/fixtures.ts';
+import { range, txn } from '../../../support/state/key-ops.ts';
 
 /** A server that has applied one put, and a barrier that opens by hand. */
 class Stage {

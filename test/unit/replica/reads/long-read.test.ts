@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { StoreClosedError } from '../../../../src/base/store.js';
-import { guardedClock } from '../../../../src/replica/checkpoints/guarded-store.js';
-import { type LongRead, LongReads } from '../../../../src/replica/reads/long-read.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { StoreClosedError } from '../../../../src/base/store.ts';
+import { guardedClock } from '../../../../src/replica/checkpoints/guarded-store.ts';
+import { type LongRead, LongReads } from '../../../../src/replica/reads/long-read.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 /** Begins 30 reads of two steps. @param isWanted after all have begun */
 function run(secondStep: (read: LongRead<string>) => void, isWanted = true) {

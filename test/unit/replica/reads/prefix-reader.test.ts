@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { PrefixSource } from '../../../../src/replica/reads/prefix-reader.js';
-import { StreamChanges } from '../../../../src/replica/reads/stream-changes.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, base, text } from '../../../support/state/fixtures.js';
+import type { PrefixSource } from '../../../../src/replica/reads/prefix-reader.ts';
+import { StreamChanges } from '../../../../src/replica/reads/stream-changes.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, base, text } from '../../../support/state/fixtures.ts';
 
 /** The position of the follow is the record of the fourth entry. */
 const entries: readonly ((bench: Bench) => unknown)[] = [

@@ -4,22 +4,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { etcdStorage } from '../../../../src/api/etcd/files/etcd-storage.js';
-import { QuorateError } from '../../../../src/base/errors.js';
-import { ViewEndedError } from '../../../../src/base/store.js';
-import { GuardedStore } from '../../../../src/replica/checkpoints/guarded-store.js';
-import { StateHashing } from '../../../../src/replica/health/state-check.js';
-import { localReads } from '../../../../src/replica/reads/local-reads.js';
-import { ReadHolds } from '../../../../src/replica/reads/read-holds.js';
-import type { Replica } from '../../../../src/replica/replica.js';
-import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
-import { Machine, MachineParts } from '../../../../src/state/machine.js';
-import { Rows } from '../../../../src/state/rows/rows.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench } from '../../../support/state/fixtures.js';
-import { range, remove } from '../../../support/state/key-ops.js';
-import { base } from '../../../support/storage/wal-fixture.js';
+import { etcdStorage } from '../../../../src/api/etcd/files/etcd-storage.ts';
+import { QuorateError } from '../../../../src/base/errors.ts';
+import { ViewEndedError } from '../../../../src/base/store.ts';
+import { GuardedStore } from '../../../../src/replica/checkpoints/guarded-store.ts';
+import { StateHashing } from '../../../../src/replica/health/state-check.ts';
+import { localReads } from '../../../../src/replica/reads/local-reads.ts';
+import { ReadHolds } from '../../../../src/replica/reads/read-holds.ts';
+import type { Replica } from '../../../../src/replica/replica.ts';
+import type { RangeOp } from '../../../../src/state/commands/key-commands.ts';
+import { Machine, MachineParts } from '../../../../src/state/machine.ts';
+import { Rows } from '../../../../src/state/rows/rows.ts';
+import { MemoryStore } from '../../../sim/env/memory-store.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench } from '../../../support/state/fixtures.ts';
+import { range, remove } from '../../../support/state/key-ops.ts';
+import { base } from '../../../support/storage/wal-fixture.ts';
 
 const noViews = { endViews: () => {} };
 

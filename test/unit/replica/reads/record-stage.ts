@@ -4,17 +4,17 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { ReadRange } from '../../../../src/proto/client/client-messages.js';
-import type { Entry } from '../../../../src/raft/types.js';
-import type { Outcome, RecordsRead } from '../../../../src/replica/api.js';
-import { RecordReader } from '../../../../src/replica/reads/record-reader.js';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { Machine } from '../../../../src/state/machine.js';
-import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { base } from '../../../support/storage/wal-fixture.js';
-import { entry } from '../../raft/lone-core.js';
+import type { ReadRange } from '../../../../src/proto/client/client-messages.ts';
+import type { Entry } from '../../../../src/raft/types.ts';
+import type { Outcome, RecordsRead } from '../../../../src/replica/api.ts';
+import { RecordReader } from '../../../../src/replica/reads/record-reader.ts';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import type { DiskError } from '../../../../src/storage/disk/disk.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { base } from '../../../support/storage/wal-fixture.ts';
+import { entry } from '../../raft/lone-core.ts';
 
 /** Index of the first entry. */
 export const firstIndex = base.index + 1;

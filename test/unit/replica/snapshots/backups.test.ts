@@ -5,18 +5,18 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Outcome } from '../../../../src/replica/api.js';
-import { Backups, type BackupsDeps } from '../../../../src/replica/snapshots/backups.js';
-import { decodeTransfer } from '../../../../src/transport/messages/transfer-codec.js';
+import type { Outcome } from '../../../../src/replica/api.ts';
+import { Backups, type BackupsDeps } from '../../../../src/replica/snapshots/backups.ts';
+import { decodeTransfer } from '../../../../src/transport/messages/transfer-codec.ts';
 import {
   isLastPart,
   positionAfter,
   type TransferPosition,
-} from '../../../../src/transport/messages/transfer-position.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Source } from '../../../support/replica/transfer-world.js';
-import { base } from '../../../support/storage/wal-fixture.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
+} from '../../../../src/transport/messages/transfer-position.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Source } from '../../../support/replica/transfer-world.ts';
+import { base } from '../../../support/storage/wal-fixture.ts';
+import { CollectedLog } from '../../../support/transport/transport-world.ts';
 
 const last = 100;
 const beginning: TransferPosition = { entriesAfter: 0, fileOffset: 0 };

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Source, TransferWorld } from '../../../support/replica/transfer-world.js';
+import { Source, TransferWorld } from '../../../support/replica/transfer-world.ts';
 
 const last = 10;
 const fileBytes = 6_000_000;

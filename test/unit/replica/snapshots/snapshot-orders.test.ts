@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CoreStatus } from '../../../../src/raft/core.js';
-import type { MemberId } from '../../../../src/raft/types.js';
+import type { CoreStatus } from '../../../../src/raft/core.ts';
+import type { MemberId } from '../../../../src/raft/types.ts';
 import {
   type SenderReport,
   SnapshotOrders,
-} from '../../../../src/replica/snapshots/snapshot-orders.js';
-import type { TransferMessage } from '../../../../src/transport/messages/transfer-codec.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+} from '../../../../src/replica/snapshots/snapshot-orders.ts';
+import type { TransferMessage } from '../../../../src/transport/messages/transfer-codec.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 const baseIndex = 100;
 const well: SenderReport = { zone: null, disk: 'well', localHealth: 0 };

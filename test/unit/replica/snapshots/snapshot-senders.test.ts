@@ -5,16 +5,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Index } from '../../../../src/raft/types.js';
-import type { TransferPosition } from '../../../../src/transport/messages/transfer-position.js';
+import type { Index } from '../../../../src/raft/types.ts';
+import type { TransferPosition } from '../../../../src/transport/messages/transfer-position.ts';
 import {
   Directory,
   type Follower,
   frameBytes,
   Source,
   TransferWorld,
-} from '../../../support/replica/transfer-world.js';
-import { base } from '../../../support/storage/wal-fixture.js';
+} from '../../../support/replica/transfer-world.ts';
+import { base } from '../../../support/storage/wal-fixture.ts';
 
 const last = 100;
 const all: readonly Index[] = Array.from(

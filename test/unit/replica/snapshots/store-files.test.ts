@@ -9,9 +9,9 @@ import {
   packedPagesMax,
   pageBytes,
   unpackPages,
-} from '../../../../src/base/encoding/packed-pages.js';
-import { WireError } from '../../../../src/base/encoding/wire-error.js';
-import { type Follower, Source, TransferWorld } from '../../../support/replica/transfer-world.js';
+} from '../../../../src/base/encoding/packed-pages.ts';
+import { WireError } from '../../../../src/base/encoding/wire-error.ts';
+import { type Follower, Source, TransferWorld } from '../../../support/replica/transfer-world.ts';
 
 /** A transfer of twelve seconds, after its first `millis`. */
 function begun(millis: number, format = 'pages') {

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TransferWindow } from '../../../../src/replica/snapshots/snapshot-sender.js';
+import { TransferWindow } from '../../../../src/replica/snapshots/snapshot-sender.ts';
 
 const mebibyte = 1024 * 1024;
 

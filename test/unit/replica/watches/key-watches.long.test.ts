@@ -5,21 +5,21 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { frameBytesMax } from '../../../../src/base/limits.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { WatchRequest } from '../../../../src/proto/client/client-messages.js';
-import { WatchResponse } from '../../../../src/proto/generated/quorate/v1/quorate.js';
-import { encode } from '../../../../src/proto/protobuf.js';
-import { Machine } from '../../../../src/state/machine.js';
+import { frameBytesMax } from '../../../../src/base/limits.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { WatchRequest } from '../../../../src/proto/client/client-messages.ts';
+import { WatchResponse } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
+import { encode } from '../../../../src/proto/protobuf.ts';
+import { Machine } from '../../../../src/state/machine.ts';
 import {
   type PlainChange,
   type Reported,
   type WatchingClient,
   WatchStage,
-} from '../../../support/replica/watch-stage.js';
-import { base } from '../../../support/state/fixtures.js';
-import { put, remove, txn } from '../../../support/state/key-ops.js';
-import { KeyWorld } from '../../../support/state/key-world.js';
+} from '../../../support/replica/watch-stage.ts';
+import { base } from '../../../support/state/fixtures.ts';
+import { put, remove, txn } from '../../../support/state/key-ops.ts';
+import { KeyWorld } from '../../../support/state/key-world.ts';
 
 const everything = { end: new Uint8Array(0) };
 

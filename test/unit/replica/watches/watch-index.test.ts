@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   behindAllKeys,
   type Watcher,
   WatchIndex,
-} from '../../../../src/replica/watches/watch-index.js';
+} from '../../../../src/replica/watches/watch-index.ts';
 
 interface Named extends Watcher {
   readonly name: number;

@@ -9,12 +9,12 @@ import {
   type AccountSystem,
   admissionOf,
   distinctUids,
-} from '../../../../src/server/auth/local-accounts.js';
-import { type RawConfig, readConfig } from '../../../../src/server/settings/config.js';
-import { newSecretText } from '../../../../src/transport/network/network-secret.js';
-import type { Owner } from '../../../../src/transport/network/socket-owners.js';
-import { linux, testWith } from '../../../requirements.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
+} from '../../../../src/server/auth/local-accounts.ts';
+import { type RawConfig, readConfig } from '../../../../src/server/settings/config.ts';
+import { newSecretText } from '../../../../src/transport/network/network-secret.ts';
+import type { Owner } from '../../../../src/transport/network/socket-owners.ts';
+import { linux, testWith } from '../../../requirements.ts';
+import { CollectedLog } from '../../../support/transport/transport-world.ts';
 
 /** The clients. Each has its own port, by which the system of the test finds its owner. */
 const clients: readonly (readonly [name: string, Owner, from?: string])[] = [

@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Clock } from '../../../../src/base/clock.js';
-import { silentLog } from '../../../../src/base/log.js';
-import { BcryptThread } from '../../../../src/server/auth/bcrypt-thread.js';
-import { Passwords } from '../../../../src/server/auth/passwords.js';
-import { isPasswordHash } from '../../../../src/state/commands/auth-commands.js';
+import type { Clock } from '../../../../src/base/clock.ts';
+import { silentLog } from '../../../../src/base/log.ts';
+import { BcryptThread } from '../../../../src/server/auth/bcrypt-thread.ts';
+import { Passwords } from '../../../../src/server/auth/passwords.ts';
+import { isPasswordHash } from '../../../../src/state/commands/auth-commands.ts';
 
 /** Passwords of one letter that are their own hashes, with a clock and a thread that wait. */
 class Bench {

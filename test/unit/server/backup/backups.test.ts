@@ -6,12 +6,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { backupStatus } from '../../../../src/cluster/wiring/status.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { Backups } from '../../../../src/server/backup/backups.js';
-import type { AgentReport, CommandOptions } from '../../../../src/server/backup/commands.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
+import { backupStatus } from '../../../../src/cluster/wiring/status.ts';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { Backups } from '../../../../src/server/backup/backups.ts';
+import type { AgentReport, CommandOptions } from '../../../../src/server/backup/commands.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { CollectedLog } from '../../../support/transport/transport-world.ts';
 
 interface Agent {
   readonly printed: (report: AgentReport) => void;

@@ -6,22 +6,22 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nodeClock } from '../../../../src/base/node-clock.js';
-import { bootstrapRecord } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
-import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.js';
+import { nodeClock } from '../../../../src/base/node-clock.ts';
+import { bootstrapRecord } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.ts';
 import {
   bootstrapAlone,
   randomHex,
   sha256,
-} from '../../../../src/server/data-directory/bootstrap.js';
+} from '../../../../src/server/data-directory/bootstrap.ts';
 import {
   type OpenDirectory,
   openDataDirectory,
-} from '../../../../src/server/data-directory/data-directory.js';
-import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { inspectDirectory } from '../../../../src/tools/verify/inspect.js';
-import { withDirectory } from '../../../support/server/with-directory.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+} from '../../../../src/server/data-directory/data-directory.ts';
+import type { DiskError } from '../../../../src/storage/disk/disk.ts';
+import { inspectDirectory } from '../../../../src/tools/verify/inspect.ts';
+import { withDirectory } from '../../../support/server/with-directory.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const other = { peerId: 'zz', incarnation: '0123456789abcdef', name: 'b' };
 

@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { CopyAlarm } from '../../../../src/server/data-directory/copy-alarm.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { CopyAlarm } from '../../../../src/server/data-directory/copy-alarm.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
+import { CollectedLog } from '../../../support/transport/transport-world.ts';
 
 interface Seen {
   readonly id?: string;

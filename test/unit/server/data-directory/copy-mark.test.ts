@@ -7,13 +7,13 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nodeClock } from '../../../../src/base/node-clock.js';
-import { markCopied } from '../../../../src/server/data-directory/copy-mark.js';
+import { nodeClock } from '../../../../src/base/node-clock.ts';
+import { markCopied } from '../../../../src/server/data-directory/copy-mark.ts';
 import {
   type OpenDirectory,
   openDataDirectory,
-} from '../../../../src/server/data-directory/data-directory.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+} from '../../../../src/server/data-directory/data-directory.ts';
+import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const reason =
   'a rejects it: the data directory of member 3 (c) is in use, at c:1 and at d:1; stop one';

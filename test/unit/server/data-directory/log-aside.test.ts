@@ -5,9 +5,9 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../../src/base/log.js';
-import { asideName, setLogAside } from '../../../../src/server/data-directory/log-aside.js';
-import { withDirectory } from '../../../support/server/with-directory.js';
+import { silentLog } from '../../../../src/base/log.ts';
+import { asideName, setLogAside } from '../../../../src/server/data-directory/log-aside.ts';
+import { withDirectory } from '../../../support/server/with-directory.ts';
 
 test('the older log is kept only if the disk has space for a new one', () =>
   withDirectory(async (directory) => {

@@ -6,14 +6,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import type { Membership } from '../../../../src/raft/types.js';
-import { setAsideIfClusterWorks } from '../../../../src/server/data-directory/repair.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { ListedSource } from '../../../support/replica/listed-source.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
+import { QuorateError } from '../../../../src/base/errors.ts';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import type { Membership } from '../../../../src/raft/types.ts';
+import { setAsideIfClusterWorks } from '../../../../src/server/data-directory/repair.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { ListedSource } from '../../../support/replica/listed-source.ts';
+import { CollectedLog } from '../../../support/transport/transport-world.ts';
 
 const place: Membership = { clusterName: 'test', clusterId: 'c1', memberId: 1, joinIndex: 0 };
 const damage = new QuorateError('DAMAGED', 'log/1.wal: damaged at byte 0');

@@ -11,30 +11,30 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import * as assert from 'uvu/assert';
-import { hasCode } from '../../../../src/base/errors.js';
-import { silentLog } from '../../../../src/base/log.js';
-import { nodeClock } from '../../../../src/base/node-clock.js';
-import { openDataDirectory } from '../../../../src/server/data-directory/data-directory.js';
+import { hasCode } from '../../../../src/base/errors.ts';
+import { silentLog } from '../../../../src/base/log.ts';
+import { nodeClock } from '../../../../src/base/node-clock.ts';
+import { openDataDirectory } from '../../../../src/server/data-directory/data-directory.ts';
 import {
   directoryAt,
   lockStopped,
-} from '../../../../src/server/data-directory/directory-access.js';
-import { shortageIn } from '../../../../src/server/data-directory/full-disk.js';
-import { serverNameIn } from '../../../../src/server/data-directory/server-name.js';
-import { migrateBackup } from '../../../../src/server/migrations/migrate-backup.js';
+} from '../../../../src/server/data-directory/directory-access.ts';
+import { shortageIn } from '../../../../src/server/data-directory/full-disk.ts';
+import { serverNameIn } from '../../../../src/server/data-directory/server-name.ts';
+import { migrateBackup } from '../../../../src/server/migrations/migrate-backup.ts';
 import {
   migrateDirectory,
   olderFormatOf,
   peekIdentity,
-} from '../../../../src/server/migrations/migrate-directory.js';
-import { migrations } from '../../../../src/server/migrations/steps.js';
-import { identityFormat } from '../../../../src/storage/directory/directory-files.js';
-import { writeChecked } from '../../../../src/storage/disk/checked-file.js';
-import { promised } from '../../../../src/storage/disk/disk-errors.js';
-import { openStore } from '../../../../src/storage/store/lmdb-store.js';
-import { checkFormat } from '../../../../src/tools/doctor/data-checks.js';
-import { testWith, tool } from '../../../requirements.js';
-import { filesIn, unpack } from '../../../samples/format-samples.js';
+} from '../../../../src/server/migrations/migrate-directory.ts';
+import { migrations } from '../../../../src/server/migrations/steps.ts';
+import { identityFormat } from '../../../../src/storage/directory/directory-files.ts';
+import { writeChecked } from '../../../../src/storage/disk/checked-file.ts';
+import { promised } from '../../../../src/storage/disk/disk-errors.ts';
+import { openStore } from '../../../../src/storage/store/lmdb-store.ts';
+import { checkFormat } from '../../../../src/tools/doctor/data-checks.ts';
+import { testWith, tool } from '../../../requirements.ts';
+import { filesIn, unpack } from '../../../samples/format-samples.ts';
 
 const test = testWith(tool('tar', 'system'));
 

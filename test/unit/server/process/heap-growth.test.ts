@@ -5,7 +5,7 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { growingPercent } from '../../../../src/server/process/heap-growth.js';
+import { growingPercent } from '../../../../src/server/process/heap-growth.ts';
 
 const test = suite('heap space');
 const mebibyte = 1024 * 1024;

@@ -6,7 +6,7 @@
 import { Writable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LogOutput } from '../../../../src/server/process/log-output.js';
+import { LogOutput } from '../../../../src/server/process/log-output.ts';
 
 /** A pipe whose reader can be stopped, and can end. */
 class Pipe extends Writable {

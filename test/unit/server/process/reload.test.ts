@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Log, LogFields } from '../../../../src/base/log.js';
-import { Reloader } from '../../../../src/server/process/reload.js';
+import type { Log, LogFields } from '../../../../src/base/log.ts';
+import { Reloader } from '../../../../src/server/process/reload.ts';
 import {
   type ConfigResult,
   readConfig,
   type ServerConfig,
-} from '../../../../src/server/settings/config.js';
-import { newSecretText } from '../../../../src/transport/network/network-secret.js';
+} from '../../../../src/server/settings/config.ts';
+import { newSecretText } from '../../../../src/transport/network/network-secret.ts';
 
 /** A server as the reloader sees it. */
 class Reloaded {

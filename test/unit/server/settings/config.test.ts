@@ -11,7 +11,7 @@ import {
   type RawConfig,
   readConfig,
   type ServerConfig,
-} from '../../../../src/server/settings/config.js';
+} from '../../../../src/server/settings/config.ts';
 
 function good(flags: RawConfig, environment: Readonly<Record<string, string>> = {}): ServerConfig {
   const read = readConfig({ flags, environment });

@@ -6,13 +6,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { buildProgram } from '../../../../src/cli/program.js';
-import { optionOf } from '../../../../src/cli/server/start.js';
+import { buildProgram } from '../../../../src/cli/program.ts';
+import { optionOf } from '../../../../src/cli/server/start.ts';
 import {
   type Setting,
   settingGroups,
   settingName,
-} from '../../../../src/server/settings/settings.js';
+} from '../../../../src/server/settings/settings.ts';
 
 const pagePath = 'docs/reference/configuration.md';
 

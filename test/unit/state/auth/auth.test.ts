@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { KeyRange } from '../../../../src/base/data.js';
-import { Rng } from '../../../../src/base/rng.js';
+import type { KeyRange } from '../../../../src/base/data.ts';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   type AuthChange,
   action,
@@ -16,17 +16,17 @@ import {
   named,
   type Permission,
   toUseLease,
-} from '../../../../src/state/commands/auth-commands.js';
-import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
-import { prefixed } from '../../../../src/state/commands/built-commands.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { isWithin, SpanSet, spanOf } from '../../../../src/state/keys/key-span.js';
-import type { Machine } from '../../../../src/state/machine.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import type { StateRow } from '../../../../src/state/snapshots/state-rows.js';
-import type { ZnodeRequest } from '../../../../src/state/zookeeper/znode-commands.js';
-import { Bench, outcome, text } from '../../../support/state/fixtures.js';
-import { stateHash } from '../../../support/state/state-hash.js';
+} from '../../../../src/state/commands/auth-commands.ts';
+import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.ts';
+import { prefixed } from '../../../../src/state/commands/built-commands.ts';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { isWithin, SpanSet, spanOf } from '../../../../src/state/keys/key-span.ts';
+import type { Machine } from '../../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import type { StateRow } from '../../../../src/state/snapshots/state-rows.ts';
+import type { ZnodeRequest } from '../../../../src/state/zookeeper/znode-commands.ts';
+import { Bench, outcome, text } from '../../../support/state/fixtures.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
 
 const range = (key: string, end: string | null = null): KeyRange => {
   return { key: text(key), end: end === null ? null : text(end) };

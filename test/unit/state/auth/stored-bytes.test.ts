@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { SpanTotals } from '../../../../src/state/auth/span-totals.js';
-import { type AuthChange, spaces } from '../../../../src/state/commands/auth-commands.js';
-import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { openAtLimitMax } from '../../../../src/state/queues/groups.js';
-import { sample } from '../../../soak.js';
-import { Bench, outcome, restored, text } from '../../../support/state/fixtures.js';
-import { applyStep, History } from '../snapshot-world.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { SpanTotals } from '../../../../src/state/auth/span-totals.ts';
+import { type AuthChange, spaces } from '../../../../src/state/commands/auth-commands.ts';
+import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.ts';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { openAtLimitMax } from '../../../../src/state/queues/groups.ts';
+import { sample } from '../../../soak.ts';
+import { Bench, outcome, restored, text } from '../../../support/state/fixtures.ts';
+import { applyStep, History } from '../snapshot-world.ts';
 
 const changing = (change: AuthChange): Command => ({ op: 'changeAuth', tag: null, change });
 

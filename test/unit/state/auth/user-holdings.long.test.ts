@@ -5,20 +5,20 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ServerSession } from '../../../../src/api/common/server-session.js';
-import { idempotencyMillisMax } from '../../../../src/base/limits.js';
-import type { ReplicaApi } from '../../../../src/replica/api.js';
-import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
-import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Command, Reply } from '../../../../src/state/commands/commands.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import { sessionsMax } from '../../../../src/state/sessions/sessions.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { Bench, outcome, text } from '../../../support/state/fixtures.js';
-import { put, remove } from '../../../support/state/key-ops.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
-import { caller, replyOf, type Way, waysToStore } from '../../../support/state/ways-to-store.js';
+import { ServerSession } from '../../../../src/api/common/server-session.ts';
+import { idempotencyMillisMax } from '../../../../src/base/limits.ts';
+import type { ReplicaApi } from '../../../../src/replica/api.ts';
+import type { AuthChange } from '../../../../src/state/commands/auth-commands.ts';
+import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../../src/state/commands/commands.ts';
+import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import { sessionsMax } from '../../../../src/state/sessions/sessions.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { Bench, outcome, text } from '../../../support/state/fixtures.ts';
+import { put, remove } from '../../../support/state/key-ops.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
+import { caller, replyOf, type Way, waysToStore } from '../../../support/state/ways-to-store.ts';
 
 /** A machine with the user ann, who may write all keys, streams, groups and znodes. */
 class Limited extends Bench {

@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { rowsForNewCluster } from '../../../../src/state/new-cluster.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import { Bench, base, configurationOf, outcome, text } from '../../../support/state/fixtures.js';
-import { put } from '../../../support/state/key-ops.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import { rowsForNewCluster } from '../../../../src/state/new-cluster.ts';
+import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import { Bench, base, configurationOf, outcome, text } from '../../../support/state/fixtures.ts';
+import { put } from '../../../support/state/key-ops.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
 
 const giveUp: Command = { op: 'giveUp' };
 const listing = { id: 1n, peerId: 'p1', peerUrls: [], clientUrls: ['http://a'], isLearner: false };

@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { evictionReason } from '../../../../src/state/cluster/may-rejoin.js';
-import { historyRowsMax } from '../../../../src/state/cluster/members.js';
-import { Bench, configurationOf } from '../../../support/state/fixtures.js';
-import { stateHash } from '../../../support/state/state-hash.js';
+import { evictionReason } from '../../../../src/state/cluster/may-rejoin.ts';
+import { historyRowsMax } from '../../../../src/state/cluster/members.ts';
+import { Bench, configurationOf } from '../../../support/state/fixtures.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
 
 test('the bootstrap is the first row of history', () => {
   const { machine } = new Bench();

@@ -7,10 +7,10 @@ import * as assert from 'uvu/assert';
 import {
   policySettingsMax,
   validatePolicySettings,
-} from '../../../../src/state/cluster/policy-settings.js';
-import type { PolicySetting } from '../../../../src/state/commands/cluster-commands.js';
-import { Bench, outcome } from '../../../support/state/fixtures.js';
-import { stateHash } from '../../../support/state/state-hash.js';
+} from '../../../../src/state/cluster/policy-settings.ts';
+import type { PolicySetting } from '../../../../src/state/commands/cluster-commands.ts';
+import { Bench, outcome } from '../../../support/state/fixtures.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
 
 function set(bench: Bench, text: string, expectedIndex: number | null = null): string {
   return outcome(bench.apply({ op: 'setPolicy', words: wordsOf(text), expectedIndex }));

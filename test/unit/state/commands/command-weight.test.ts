@@ -4,14 +4,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CommandWeight } from '../../../../src/state/command-format.js';
-import { noKeys, withTag } from '../../../../src/state/commands/built-commands.js';
-import type { Command, StreamChange } from '../../../../src/state/commands/commands.js';
-import type { KeyOp } from '../../../../src/state/commands/key-commands.js';
-import { weightOf } from '../../../../src/state/formats.js';
-import { machineVersions } from '../../../../src/state/versions.js';
-import { text } from '../../../support/state/fixtures.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+import type { CommandWeight } from '../../../../src/state/command-format.ts';
+import { noKeys, withTag } from '../../../../src/state/commands/built-commands.ts';
+import type { Command, StreamChange } from '../../../../src/state/commands/commands.ts';
+import type { KeyOp } from '../../../../src/state/commands/key-commands.ts';
+import { weightOf } from '../../../../src/state/formats.ts';
+import { machineVersions } from '../../../../src/state/versions.ts';
+import { text } from '../../../support/state/fixtures.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
 
 const tag: null = null;
 const key = text('k');

@@ -4,15 +4,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { KeyResult, StreamState } from '../../../../src/base/data.js';
-import { ByteReader } from '../../../../src/base/encoding/byte-reader.js';
-import { ByteWriter } from '../../../../src/base/encoding/byte-writer.js';
-import type { Format } from '../../../../src/base/encoding/format.js';
-import { error as errorFormat } from '../../../../src/base/encoding/rejection-format.js';
-import { type ErrorCode, errorTable } from '../../../../src/base/errors.js';
-import { reply as replyFormat } from '../../../../src/state/reply-format.js';
-import { error, reply } from '../../../support/codecs/arbitraries.js';
-import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.js';
+import type { KeyResult, StreamState } from '../../../../src/base/data.ts';
+import { ByteReader } from '../../../../src/base/encoding/byte-reader.ts';
+import { ByteWriter } from '../../../../src/base/encoding/byte-writer.ts';
+import type { Format } from '../../../../src/base/encoding/format.ts';
+import { error as errorFormat } from '../../../../src/base/encoding/rejection-format.ts';
+import { type ErrorCode, errorTable } from '../../../../src/base/errors.ts';
+import { reply as replyFormat } from '../../../../src/state/reply-format.ts';
+import { error, reply } from '../../../support/codecs/arbitraries.ts';
+import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';
 
 const writer = new ByteWriter();
 

@@ -4,25 +4,25 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { WireError } from '../../../../src/base/encoding/wire-error.js';
-import { Rng } from '../../../../src/base/rng.js';
+import { WireError } from '../../../../src/base/encoding/wire-error.ts';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   decodeCommand,
   encodeCommand,
   onlyRecords,
   recordsIn,
-} from '../../../../src/state/commands/command-codec.js';
+} from '../../../../src/state/commands/command-codec.ts';
 import type {
   Command,
   RecordPosition,
   Reply,
   SharedWrite,
-} from '../../../../src/state/commands/commands.js';
-import { encodeShared } from '../../../../src/state/commands/shared-entry.js';
-import type { Machine } from '../../../../src/state/machine.js';
-import { machineVersions } from '../../../../src/state/versions.js';
-import { sample } from '../../../soak.js';
-import { Bench, outcome, restored, text } from '../../../support/state/fixtures.js';
+} from '../../../../src/state/commands/commands.ts';
+import { encodeShared } from '../../../../src/state/commands/shared-entry.ts';
+import type { Machine } from '../../../../src/state/machine.ts';
+import { machineVersions } from '../../../../src/state/versions.ts';
+import { sample } from '../../../soak.ts';
+import { Bench, outcome, restored, text } from '../../../support/state/fixtures.ts';
 
 const streams = ['a', 'b', 'short'];
 const put = {

@@ -7,30 +7,30 @@
 import { deepStrictEqual } from 'node:assert';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import * as etcd from '../../../../src/api/etcd/key-requests.js';
-import { keyFields } from '../../../../src/api/quorate/methods/key-methods.js';
-import { keyValueOf } from '../../../../src/api/quorate/methods/operations.js';
-import type { RangeResult } from '../../../../src/base/data.js';
-import type { LeaseId } from '../../../../src/base/lease-id.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Store } from '../../../../src/base/store.js';
-import { textBytes } from '../../../../src/base/text/byte-text.js';
-import { RangeResponse } from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import { GetResponse } from '../../../../src/proto/generated/quorate/v1/quorate.js';
-import { decode, encode, withEncoded } from '../../../../src/proto/protobuf.js';
-import { restOf } from '../../../../src/state/commands/built-commands.js';
-import type { DeleteRangeOp, PutOp, RangeOp } from '../../../../src/state/commands/key-commands.js';
-import { KeyScan } from '../../../../src/state/keys/key-scan.js';
+import * as etcd from '../../../../src/api/etcd/key-requests.ts';
+import { keyFields } from '../../../../src/api/quorate/methods/key-methods.ts';
+import { keyValueOf } from '../../../../src/api/quorate/methods/operations.ts';
+import type { RangeResult } from '../../../../src/base/data.ts';
+import type { LeaseId } from '../../../../src/base/lease-id.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Store } from '../../../../src/base/store.ts';
+import { textBytes } from '../../../../src/base/text/byte-text.ts';
+import { RangeResponse } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
+import { GetResponse } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
+import { decode, encode, withEncoded } from '../../../../src/proto/protobuf.ts';
+import { restOf } from '../../../../src/state/commands/built-commands.ts';
+import type { DeleteRangeOp, PutOp, RangeOp } from '../../../../src/state/commands/key-commands.ts';
+import { KeyScan } from '../../../../src/state/keys/key-scan.ts';
 import {
   KeyTransactions,
   type TransactionParts,
-} from '../../../../src/state/keys/key-transaction.js';
-import { KeyValues } from '../../../../src/state/keys/key-values.js';
-import { type RowBatch, Rows } from '../../../../src/state/rows/rows.js';
-import { openStore } from '../../../../src/storage/store/lmdb-store.js';
-import { sample } from '../../../soak.js';
-import { KeyWorld } from '../../../support/state/key-world.js';
-import { close, newDirectory, testValue, write } from '../../../support/storage/store-fixture.js';
+} from '../../../../src/state/keys/key-transaction.ts';
+import { KeyValues } from '../../../../src/state/keys/key-values.ts';
+import { type RowBatch, Rows } from '../../../../src/state/rows/rows.ts';
+import { openStore } from '../../../../src/storage/store/lmdb-store.ts';
+import { sample } from '../../../soak.ts';
+import { KeyWorld } from '../../../support/state/key-world.ts';
+import { close, newDirectory, testValue, write } from '../../../support/storage/store-fixture.ts';
 
 /** Each number is at a border: of a varint, an inline value, a record, or the encoder's buffer. */
 const valueLengths = [0, 1, 20, 127, 128, 300, 512, 513, 4001, 16_384, 70_000];

@@ -5,13 +5,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { FrozenKeys } from '../../../../src/state/keys/frozen-keys.js';
-import { Bench, text } from '../../../support/state/fixtures.js';
-import { put, range, remove, txn } from '../../../support/state/key-ops.js';
-import { stateHash } from '../../../support/state/state-hash.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
-import { Store } from '../key-store.js';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import { FrozenKeys } from '../../../../src/state/keys/frozen-keys.ts';
+import { Bench, text } from '../../../support/state/fixtures.ts';
+import { put, range, remove, txn } from '../../../support/state/key-ops.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
+import { Store } from '../key-store.ts';
 
 const mebibyte = 1024 * 1024;
 const everyKey = { from: '', end: null };

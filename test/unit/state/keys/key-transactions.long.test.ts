@@ -6,11 +6,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RangeResult } from '../../../../src/base/data.js';
-import { commandBytesMax, keyBytesMax, txnOpsMax } from '../../../../src/base/limits.js';
-import type { KeyCommand, KeyOp } from '../../../../src/state/commands/key-commands.js';
-import { Rows } from '../../../../src/state/rows/rows.js';
-import { Bench, outcome, text } from '../../../support/state/fixtures.js';
+import type { RangeResult } from '../../../../src/base/data.ts';
+import { commandBytesMax, keyBytesMax, txnOpsMax } from '../../../../src/base/limits.ts';
+import type { KeyCommand, KeyOp } from '../../../../src/state/commands/key-commands.ts';
+import { Rows } from '../../../../src/state/rows/rows.ts';
+import { Bench, outcome, text } from '../../../support/state/fixtures.ts';
 import {
   compare,
   compareValue,
@@ -19,8 +19,8 @@ import {
   range,
   remove,
   txn,
-} from '../../../support/state/key-ops.js';
-import { stateHash } from '../../../support/state/state-hash.js';
+} from '../../../support/state/key-ops.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
 
 /** Revision 2: a=1; 3: b=2; 4: a=3; 5: b deleted; compacted at 4. */
 function bench(): Bench {

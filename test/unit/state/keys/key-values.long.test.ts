@@ -6,12 +6,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { KeyScan } from '../../../../src/state/keys/key-scan.js';
-import { KeyModel, modelResult } from '../../../support/state/key-model.js';
-import { put, txn } from '../../../support/state/key-ops.js';
-import { KeyWorld } from '../../../support/state/key-world.js';
-import { checkPast, Store } from '../key-store.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { KeyScan } from '../../../../src/state/keys/key-scan.ts';
+import { KeyModel, modelResult } from '../../../support/state/key-model.ts';
+import { put, txn } from '../../../support/state/key-ops.ts';
+import { KeyWorld } from '../../../support/state/key-world.ts';
+import { checkPast, Store } from '../key-store.ts';
 
 test('thousands of histories go as those of the plain twin', () => {
   const met = new Map<string, number>();

@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { TxnOp } from '../../../../src/state/commands/key-commands.js';
-import { KeyReader } from '../../../../src/state/keys/key-reader.js';
-import { Bench, outcome } from '../../../support/state/fixtures.js';
-import { compare, put, range, remove, txn } from '../../../support/state/key-ops.js';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { TxnOp } from '../../../../src/state/commands/key-commands.ts';
+import { KeyReader } from '../../../../src/state/keys/key-reader.ts';
+import { Bench, outcome } from '../../../support/state/fixtures.ts';
+import { compare, put, range, remove, txn } from '../../../support/state/key-ops.ts';
 
 const times = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
 const all = compare('k..l', 'mod', '>', 0);

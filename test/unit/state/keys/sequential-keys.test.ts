@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keyBytesMax } from '../../../../src/base/limits.js';
-import type { Claim, PutOp } from '../../../../src/state/commands/key-commands.js';
-import { sequentialKey } from '../../../../src/state/commands/key-commands.js';
-import { Bench, outcome, text } from '../../../support/state/fixtures.js';
-import { keyIn, put, range, remove, txn } from '../../../support/state/key-ops.js';
+import { keyBytesMax } from '../../../../src/base/limits.ts';
+import type { Claim, PutOp } from '../../../../src/state/commands/key-commands.ts';
+import { sequentialKey } from '../../../../src/state/commands/key-commands.ts';
+import { Bench, outcome, text } from '../../../support/state/fixtures.ts';
+import { keyIn, put, range, remove, txn } from '../../../support/state/key-ops.ts';
 
 const next = (prefix: string, more: Partial<PutOp> = {}): PutOp =>
   put(prefix, 'v', { sequential: true, ...more });

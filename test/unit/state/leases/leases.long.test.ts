@@ -5,20 +5,20 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LeaseId } from '../../../../src/base/lease-id.js';
-import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../../../src/base/limits.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { ByteText } from '../../../../src/base/text/byte-text.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
-import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.js';
-import { KeyValues } from '../../../../src/state/keys/key-values.js';
-import { Leases } from '../../../../src/state/leases/leases.js';
-import { Rows } from '../../../../src/state/rows/rows.js';
-import type { RowsOf } from '../../../../src/state/snapshots/state-rows.js';
-import { LeaseModel } from '../../../sim/models/lease-model.js';
-import { outcome } from '../../../support/state/fixtures.js';
-import { rowsHash } from '../../../support/state/state-hash.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+import type { LeaseId } from '../../../../src/base/lease-id.ts';
+import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../../../src/base/limits.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { ByteText } from '../../../../src/base/text/byte-text.ts';
+import type { Reply } from '../../../../src/state/commands/commands.ts';
+import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.ts';
+import { KeyValues } from '../../../../src/state/keys/key-values.ts';
+import { Leases } from '../../../../src/state/leases/leases.ts';
+import { Rows } from '../../../../src/state/rows/rows.ts';
+import type { RowsOf } from '../../../../src/state/snapshots/state-rows.ts';
+import { LeaseModel } from '../../../sim/models/lease-model.ts';
+import { outcome } from '../../../support/state/fixtures.ts';
+import { rowsHash } from '../../../support/state/state-hash.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
 
 /** Leases, and a store for their keys. */
 class Stage {

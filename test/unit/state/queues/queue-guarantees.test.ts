@@ -5,12 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Command, Reply } from '../../../../src/state/commands/commands.js';
-import type { Consume } from '../../../../src/state/commands/group-commands.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import { base, outcome, text } from '../../../support/state/fixtures.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+import type { Command, Reply } from '../../../../src/state/commands/commands.ts';
+import type { Consume } from '../../../../src/state/commands/group-commands.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import { base, outcome, text } from '../../../support/state/fixtures.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
 
 const names = { stream: 'jobs', group: 'workers' };
 const job = { op: 'append', stream: 'jobs', records: [text('job')] } as const;

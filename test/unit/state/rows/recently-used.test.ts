@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.js';
-import { RecentlyUsed } from '../../../../src/state/rows/recently-used.js';
+import { mebibyte } from '../../../../src/base/text/units.ts';
+import { RecentlyUsed } from '../../../../src/state/rows/recently-used.ts';
 
 /** Whether an item is kept. Each call fills a new cache, because a hit changes what stays. */
 function keptOf(bytesMax: number, use: (cache: RecentlyUsed<number, string>) => void): string {

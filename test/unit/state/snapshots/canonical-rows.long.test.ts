@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import { canonicalRows } from '../../../../src/state/snapshots/canonical-rows.js';
-import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.js';
-import { Bench, base, text } from '../../../support/state/fixtures.js';
-import { put } from '../../../support/state/key-ops.js';
-import { stateHash } from '../../../support/state/state-hash.js';
-import { applyStep, History } from '../snapshot-world.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import { canonicalRows } from '../../../../src/state/snapshots/canonical-rows.ts';
+import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
+import { Bench, base, text } from '../../../support/state/fixtures.ts';
+import { put } from '../../../support/state/key-ops.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
+import { applyStep, History } from '../snapshot-world.ts';
 
 /** The same machine, made of its rows. */
 function reborn(machine: Machine): Machine {

@@ -5,23 +5,23 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { PackedRows } from '../../../../src/base/encoding/packed-rows.js';
-import { Rng } from '../../../../src/base/rng.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import { Rows } from '../../../../src/state/rows/rows.js';
-import { StoredRows } from '../../../../src/state/rows/stored-rows.js';
-import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.js';
-import type { RowOf } from '../../../../src/state/snapshots/state-rows.js';
+import { PackedRows } from '../../../../src/base/encoding/packed-rows.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import { Rows } from '../../../../src/state/rows/rows.ts';
+import { StoredRows } from '../../../../src/state/rows/stored-rows.ts';
+import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
+import type { RowOf } from '../../../../src/state/snapshots/state-rows.ts';
 import {
   type FrozenState,
   type StateRow,
   StateRowError,
-} from '../../../../src/state/snapshots/state-rows.js';
-import { Bench, base, configurationOf, text } from '../../../support/state/fixtures.js';
-import { put } from '../../../support/state/key-ops.js';
-import { stateHash } from '../../../support/state/state-hash.js';
-import { applyStep, History } from '../snapshot-world.js';
+} from '../../../../src/state/snapshots/state-rows.ts';
+import { Bench, base, configurationOf, text } from '../../../support/state/fixtures.ts';
+import { put } from '../../../support/state/key-ops.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
+import { applyStep, History } from '../snapshot-world.ts';
 
 /** A machine of what was frozen, through its bytes. `between` runs between two chunks. */
 function restored(frozen: FrozenState, between: () => void = () => {}): Machine {

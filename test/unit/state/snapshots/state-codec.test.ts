@@ -6,27 +6,27 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { WireError } from '../../../../src/base/encoding/wire-error.js';
-import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.js';
-import type { StateRow } from '../../../../src/state/snapshots/state-rows.js';
+import { WireError } from '../../../../src/base/encoding/wire-error.ts';
+import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
+import type { StateRow } from '../../../../src/state/snapshots/state-rows.ts';
 import {
   decodeSnapshotHeader,
   encodeSnapshotHeader,
-} from '../../../../src/storage/codecs/snapshot-codec.js';
-import { logBase, reply } from '../../../support/codecs/arbitraries.js';
-import { authRow } from '../../../support/codecs/auth-arbitraries.js';
+} from '../../../../src/storage/codecs/snapshot-codec.ts';
+import { logBase, reply } from '../../../support/codecs/arbitraries.ts';
+import { authRow } from '../../../support/codecs/auth-arbitraries.ts';
 import {
   bytes,
   counter,
   label,
   line,
   positive,
-} from '../../../support/codecs/basic-arbitraries.js';
-import { clusterRow } from '../../../support/codecs/cluster-arbitraries.js';
-import { codecSuite } from '../../../support/codecs/codec-suite.js';
-import { groupRow } from '../../../support/codecs/group-arbitraries.js';
-import { leaseRow } from '../../../support/codecs/lease-arbitraries.js';
-import { znodeRow } from '../../../support/codecs/znode-arbitraries.js';
+} from '../../../support/codecs/basic-arbitraries.ts';
+import { clusterRow } from '../../../support/codecs/cluster-arbitraries.ts';
+import { codecSuite } from '../../../support/codecs/codec-suite.ts';
+import { groupRow } from '../../../support/codecs/group-arbitraries.ts';
+import { leaseRow } from '../../../support/codecs/lease-arbitraries.ts';
+import { znodeRow } from '../../../support/codecs/znode-arbitraries.ts';
 
 const ids = fc.array(counter, { maxLength: 4 });
 const u32 = fc.nat(0xffff_ffff);

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { type EntryRange, RetainedRanges } from '../../../../src/state/streams/retained-ranges.js';
-import { Bench } from '../../../support/state/fixtures.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { type EntryRange, RetainedRanges } from '../../../../src/state/streams/retained-ranges.ts';
+import { Bench } from '../../../support/state/fixtures.ts';
 
 /** The log in parts of ten entries, up to the last applied. */
 function parts(lastIndex: number): EntryRange[] {

@@ -2,11 +2,11 @@
  * What tests of streams share: the commands in few words, on a machine of their own.
  */
 
-import type { SessionTag } from '../../../../src/base/sessions/session-tag.js';
-import type { Reply, StreamChange } from '../../../../src/state/commands/commands.js';
-import type { AppendConditions } from '../../../../src/state/commands/key-commands.js';
-import { Bench } from '../../../support/state/fixtures.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+import type { SessionTag } from '../../../../src/base/sessions/session-tag.ts';
+import type { Reply, StreamChange } from '../../../../src/state/commands/commands.ts';
+import type { AppendConditions } from '../../../../src/state/commands/key-commands.ts';
+import { Bench } from '../../../support/state/fixtures.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
 
 /** A machine with one stream in mind. */
 export class StreamBench extends Bench {

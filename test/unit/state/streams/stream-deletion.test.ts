@@ -4,15 +4,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { heldByLeaseMax } from '../../../../src/base/limits.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import type { Consume } from '../../../../src/state/commands/group-commands.js';
-import { weightOf } from '../../../../src/state/formats.js';
-import { deletionsMax } from '../../../../src/state/streams/deleted-streams.js';
-import { text } from '../../../support/state/fixtures.js';
-import { storedSections } from '../../../support/state/stream-rows.js';
-import { StreamBench, word } from './stream-bench.js';
+import { heldByLeaseMax } from '../../../../src/base/limits.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Command } from '../../../../src/state/commands/commands.ts';
+import type { Consume } from '../../../../src/state/commands/group-commands.ts';
+import { weightOf } from '../../../../src/state/formats.ts';
+import { deletionsMax } from '../../../../src/state/streams/deleted-streams.ts';
+import { text } from '../../../support/state/fixtures.ts';
+import { storedSections } from '../../../support/state/stream-rows.ts';
+import { StreamBench, word } from './stream-bench.ts';
 
 const deletion = { op: 'deleteStream', tag: null, stream: 's' } as const;
 

@@ -5,16 +5,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Retention } from '../../../../src/base/data.js';
-import { RetentionAlarm } from '../../../../src/replica/health/retention-alarm.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import type { Command, Reply, StreamChange } from '../../../../src/state/commands/commands.js';
-import type { Consume } from '../../../../src/state/commands/group-commands.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { machineVersions } from '../../../../src/state/versions.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { base, outcome, restored } from '../../../support/state/fixtures.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+import type { Retention } from '../../../../src/base/data.ts';
+import { RetentionAlarm } from '../../../../src/replica/health/retention-alarm.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Command, Reply, StreamChange } from '../../../../src/state/commands/commands.ts';
+import type { Consume } from '../../../../src/state/commands/group-commands.ts';
+import { Machine } from '../../../../src/state/machine.ts';
+import { machineVersions } from '../../../../src/state/versions.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { base, outcome, restored } from '../../../support/state/fixtures.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
 
 const stream = 'mails';
 const lease = 77;

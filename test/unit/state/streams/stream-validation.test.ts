@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SessionTag } from '../../../../src/base/sessions/session-tag.js';
-import type { StreamChange } from '../../../../src/state/commands/commands.js';
-import type { AppendConditions } from '../../../../src/state/commands/key-commands.js';
-import { stateHash } from '../../../support/state/state-hash.js';
-import { StreamBench, word } from './stream-bench.js';
+import type { SessionTag } from '../../../../src/base/sessions/session-tag.ts';
+import type { StreamChange } from '../../../../src/state/commands/commands.ts';
+import type { AppendConditions } from '../../../../src/state/commands/key-commands.ts';
+import { stateHash } from '../../../support/state/state-hash.ts';
+import { StreamBench, word } from './stream-bench.ts';
 
 /** Three views: 1 … 2, none, and from 3 on two records under fence 5; open. */
 function storied(): StreamBench {

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { streamViewsReported } from '../../../../src/base/limits.js';
-import { StreamViews } from '../../../../src/state/streams/stream-views.js';
+import { streamViewsReported } from '../../../../src/base/limits.ts';
+import { StreamViews } from '../../../../src/state/streams/stream-views.ts';
 
 /** Views that end before these sequences; the one behind them is open. */
 function closedAt(...ends: number[]): StreamViews {

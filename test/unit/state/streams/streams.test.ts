@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { streamNameBytesMax } from '../../../../src/base/limits.js';
-import { validateStreamName } from '../../../../src/state/commands/stream-name.js';
-import { MachineParts } from '../../../../src/state/machine.js';
-import { streamViewsMax } from '../../../../src/state/streams/stream-views.js';
-import { locatedRecordsMax } from '../../../../src/state/streams/streams.js';
-import { StreamBench, word } from './stream-bench.js';
+import { streamNameBytesMax } from '../../../../src/base/limits.ts';
+import { validateStreamName } from '../../../../src/state/commands/stream-name.ts';
+import { MachineParts } from '../../../../src/state/machine.ts';
+import { streamViewsMax } from '../../../../src/state/streams/stream-views.ts';
+import { locatedRecordsMax } from '../../../../src/state/streams/streams.ts';
+import { StreamBench, word } from './stream-bench.ts';
 
 const entry = (index: number, timeMillis = 0) => ({ index, term: 1, timeMillis });
 

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RowOf } from '../../../../src/state/snapshots/state-rows.js';
-import { TimeCheckpoints } from '../../../../src/state/streams/time-checkpoints.js';
+import type { RowOf } from '../../../../src/state/snapshots/state-rows.ts';
+import { TimeCheckpoints } from '../../../../src/state/streams/time-checkpoints.ts';
 
 const day = 86_400_000;
 

@@ -9,8 +9,8 @@ import {
   intervalMillis,
   intervalRecords,
   TimeIndex,
-} from '../../../../src/state/streams/time-index.js';
-import { emptyRows } from '../../../support/state/stream-rows.js';
+} from '../../../../src/state/streams/time-index.ts';
+import { emptyRows } from '../../../support/state/stream-rows.ts';
 
 /** Sequences of the marks, found by asking for what begins after each time or size. */
 function marked(

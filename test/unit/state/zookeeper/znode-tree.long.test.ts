@@ -7,15 +7,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { utf8Text } from '../../../../src/base/text/byte-text.js';
-import { Rows, rowsIn } from '../../../../src/state/rows/rows.js';
-import { allTables } from '../../../../src/state/rows/tables.js';
-import { aclOf, newZnode, totalsOf, type Znode } from '../../../../src/state/zookeeper/znode.js';
-import { parentOf } from '../../../../src/state/zookeeper/znode-path.js';
-import { ZnodeTree } from '../../../../src/state/zookeeper/znode-tree.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { sample } from '../../../soak.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { utf8Text } from '../../../../src/base/text/byte-text.ts';
+import { Rows, rowsIn } from '../../../../src/state/rows/rows.ts';
+import { allTables } from '../../../../src/state/rows/tables.ts';
+import { aclOf, newZnode, totalsOf, type Znode } from '../../../../src/state/zookeeper/znode.ts';
+import { parentOf } from '../../../../src/state/zookeeper/znode-path.ts';
+import { ZnodeTree } from '../../../../src/state/zookeeper/znode-tree.ts';
+import { MemoryStore } from '../../../sim/env/memory-store.ts';
+import { sample } from '../../../soak.ts';
 
 const times = { czxid: 1, mzxid: 2, pzxid: 3, ctime: 4, mtime: 5, ttlMillis: 0 };
 const fields = { ...times, version: -1, aversion: 6, creates: 7, owner: 0, isContainer: false };

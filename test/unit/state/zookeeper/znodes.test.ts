@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LeaseId } from '../../../../src/base/lease-id.js';
-import { containerSetting } from '../../../../src/base/limits.js';
-import { weightOf } from '../../../../src/state/formats.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import type { Rows } from '../../../../src/state/rows/rows.js';
-import { table } from '../../../../src/state/rows/tables.js';
-import { type StateRow, StateRowError } from '../../../../src/state/snapshots/state-rows.js';
-import { allows, permission } from '../../../../src/state/zookeeper/acl.js';
-import type { Acl } from '../../../../src/state/zookeeper/znode.js';
+import type { LeaseId } from '../../../../src/base/lease-id.ts';
+import { containerSetting } from '../../../../src/base/limits.ts';
+import { weightOf } from '../../../../src/state/formats.ts';
+import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import type { Rows } from '../../../../src/state/rows/rows.ts';
+import { table } from '../../../../src/state/rows/tables.ts';
+import { type StateRow, StateRowError } from '../../../../src/state/snapshots/state-rows.ts';
+import { allows, permission } from '../../../../src/state/zookeeper/acl.ts';
+import type { Acl } from '../../../../src/state/zookeeper/znode.ts';
 import {
   type AclEntry,
   type ConnectSession,
@@ -22,16 +22,16 @@ import {
   type ZnodeRequest,
   type ZnodeWrite,
   zkError,
-} from '../../../../src/state/zookeeper/znode-commands.js';
+} from '../../../../src/state/zookeeper/znode-commands.ts';
 import {
   ephemeralLoadMax,
   eventType,
   type ZnodeEvent,
-} from '../../../../src/state/zookeeper/znode-ops.js';
-import { parentOf, sequenceSuffix } from '../../../../src/state/zookeeper/znode-path.js';
-import type { Znodes } from '../../../../src/state/zookeeper/znodes.js';
-import { Bench, text } from '../../../support/state/fixtures.js';
-import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+} from '../../../../src/state/zookeeper/znode-ops.ts';
+import { parentOf, sequenceSuffix } from '../../../../src/state/zookeeper/znode-path.ts';
+import type { Znodes } from '../../../../src/state/zookeeper/znodes.ts';
+import { Bench, text } from '../../../support/state/fixtures.ts';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.ts';
 
 const containerMillis = containerSetting.initial;
 const password = new Uint8Array(16).fill(1);

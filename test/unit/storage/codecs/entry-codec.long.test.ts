@@ -4,22 +4,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { WireError } from '../../../../src/base/encoding/wire-error.js';
-import { commandBytesMax } from '../../../../src/base/limits.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Configuration, Entry, EntryKind } from '../../../../src/raft/types.js';
+import { WireError } from '../../../../src/base/encoding/wire-error.ts';
+import { commandBytesMax } from '../../../../src/base/limits.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Configuration, Entry, EntryKind } from '../../../../src/raft/types.ts';
 import {
   configurationFromJson,
   configurationToJson,
   logBaseFromJson,
   logBaseToJson,
-} from '../../../../src/storage/codecs/configuration-codec.js';
+} from '../../../../src/storage/codecs/configuration-codec.ts';
 import {
   decodeEntries,
   encodeEntries,
   encodeEntry,
   entryHeaderBytes,
-} from '../../../../src/storage/codecs/entry-codec.js';
+} from '../../../../src/storage/codecs/entry-codec.ts';
 
 const member = (id: number) => ({ id, peerId: `peer${id}`, incarnation: 'ab', name: `né${id}` });
 const joint: Configuration = {

@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.js';
-import { loadBootstrap, saveBootstrap } from '../../../../src/storage/directory/directory-files.js';
-import type { CheckedDirectory } from '../../../../src/storage/disk/checked-file.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { checksum } from '../../../support/storage/wal-fixture.js';
+import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.ts';
+import { loadBootstrap, saveBootstrap } from '../../../../src/storage/directory/directory-files.ts';
+import type { CheckedDirectory } from '../../../../src/storage/disk/checked-file.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { checksum } from '../../../support/storage/wal-fixture.ts';
 
 const path = 'data/bootstrap.json';
 const record = {

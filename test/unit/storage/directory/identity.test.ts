@@ -10,11 +10,11 @@ import {
   loadIdentity,
   saveAddressBook,
   saveIdentity,
-} from '../../../../src/storage/directory/directory-files.js';
-import type { CheckedDirectory } from '../../../../src/storage/disk/checked-file.js';
-import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { checksum, EventLog } from '../../../support/storage/wal-fixture.js';
+} from '../../../../src/storage/directory/directory-files.ts';
+import type { CheckedDirectory } from '../../../../src/storage/disk/checked-file.ts';
+import type { DiskError } from '../../../../src/storage/disk/disk.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { checksum, EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const path = 'data/identity.json';
 const young: Identity = {

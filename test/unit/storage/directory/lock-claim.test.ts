@@ -6,8 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { type ClaimStore, enterClaim } from '../../../../src/storage/directory/directory-lock.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { type ClaimStore, enterClaim } from '../../../../src/storage/directory/directory-lock.ts';
 
 /** The order of a run: which of `count` things happens next. */
 type Choose = (count: number) => number;

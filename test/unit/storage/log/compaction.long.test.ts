@@ -5,13 +5,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Index, LogBase } from '../../../../src/raft/types.js';
-import type { IndexRange, LogStore } from '../../../../src/storage/log/log-store.js';
-import type { OpenedWal } from '../../../../src/storage/log/open-wal.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { base, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
-import { checkEntries, emptyState, stateOf, WalModel, work } from '../wal-model.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Index, LogBase } from '../../../../src/raft/types.ts';
+import type { IndexRange, LogStore } from '../../../../src/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../../src/storage/log/open-wal.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { base, commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
+import { checkEntries, emptyState, stateOf, WalModel, work } from '../wal-model.ts';
 
 const options = { segmentBytesMax: 8192 };
 

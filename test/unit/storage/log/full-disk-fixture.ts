@@ -2,10 +2,10 @@
  * A log in small segments on a disk that fills: what the tests of full disks share.
  */
 
-import { reserveName } from '../../../../src/storage/log/disk-space-guard.js';
-import type { LogAppend, LogStore, Shortage } from '../../../../src/storage/log/log-store.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { WalFixture } from '../../../support/storage/wal-fixture.js';
+import { reserveName } from '../../../../src/storage/log/disk-space-guard.ts';
+import type { LogAppend, LogStore, Shortage } from '../../../../src/storage/log/log-store.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { WalFixture } from '../../../support/storage/wal-fixture.ts';
 
 /** What a batch has beside its entries. */
 export const none = { truncateFrom: null, hardState: null };

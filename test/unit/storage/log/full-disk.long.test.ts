@@ -5,13 +5,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { LogAppend, LogStore } from '../../../../src/storage/log/log-store.js';
-import { sample } from '../../../soak.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { command, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
-import { emptyState, type LogState, stateOf, WalModel, work } from '../wal-model.js';
-import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { LogAppend, LogStore } from '../../../../src/storage/log/log-store.ts';
+import { sample } from '../../../soak.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { command, commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
+import { emptyState, type LogState, stateOf, WalModel, work } from '../wal-model.ts';
+import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.ts';
 
 /** Appends that need several segments, a cut and hard states among them. */
 const batches: readonly LogAppend[] = [

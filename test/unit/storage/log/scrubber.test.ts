@@ -6,12 +6,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LogStore, ScrubFinding } from '../../../../src/storage/log/log-store.js';
-import { Scrubber } from '../../../../src/storage/log/scrubber.js';
-import { segmentName } from '../../../../src/storage/segments/segment-header.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { base, checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
+import type { LogStore, ScrubFinding } from '../../../../src/storage/log/log-store.ts';
+import { Scrubber } from '../../../../src/storage/log/scrubber.ts';
+import { segmentName } from '../../../../src/storage/segments/segment-header.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { base, checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
 
 const minuteMillis = 60_000;
 

@@ -4,14 +4,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { lengthWithin, segmentLength } from '../../../../src/storage/log/segment-length.js';
-import { completeWalOptions, type WalOptions } from '../../../../src/storage/log/wal-options.js';
-import { segmentPath } from '../../../../src/storage/segments/segment-files.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { base, command, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
-import { none, reserve } from './full-disk-fixture.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { LogStore } from '../../../../src/storage/log/log-store.ts';
+import { lengthWithin, segmentLength } from '../../../../src/storage/log/segment-length.ts';
+import { completeWalOptions, type WalOptions } from '../../../../src/storage/log/wal-options.ts';
+import { segmentPath } from '../../../../src/storage/segments/segment-files.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { base, command, commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
+import { none, reserve } from './full-disk-fixture.ts';
 
 const mebibyte = 2 ** 20;
 const [short, long] = [8192, 65_536];

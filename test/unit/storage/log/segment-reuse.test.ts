@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import type { Fate } from '../../../support/storage/memory-disk.js';
-import { base, command, commands } from '../../../support/storage/wal-fixture.js';
-import { FullDiskFixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { LogStore } from '../../../../src/storage/log/log-store.ts';
+import type { Fate } from '../../../support/storage/memory-disk.ts';
+import { base, command, commands } from '../../../support/storage/wal-fixture.ts';
+import { FullDiskFixture, none, reserve, segmentBytesMax } from './full-disk-fixture.ts';
 
 const entryBytes = 700;
 

@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { base, command, commands } from '../../../support/storage/wal-fixture.js';
-import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
+import type { LogStore } from '../../../../src/storage/log/log-store.ts';
+import { base, command, commands } from '../../../support/storage/wal-fixture.ts';
+import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.ts';
 
 const spares = [1, 2].map((number) => `data/wal/manifest.spare-${number}`);
 

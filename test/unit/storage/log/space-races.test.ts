@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { command, commands } from '../../../support/storage/wal-fixture.js';
-import { FullDiskFixture as Fixture, none, reserve } from './full-disk-fixture.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { command, commands } from '../../../support/storage/wal-fixture.ts';
+import { FullDiskFixture as Fixture, none, reserve } from './full-disk-fixture.ts';
 
 test('however much waits, the shortage ends once it is written', () => {
   for (const isCopying of [false, true]) {

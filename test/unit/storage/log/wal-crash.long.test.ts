@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { sample } from '../../../soak.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { commands, WalFixture } from '../../../support/storage/wal-fixture.js';
-import { emptyState, stateOf, WalModel, work } from '../wal-model.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { sample } from '../../../soak.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
+import { emptyState, stateOf, WalModel, work } from '../wal-model.ts';
 
 const options = { segmentBytesMax: 8192 };
 

@@ -6,18 +6,18 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { RecoveredLog } from '../../../../src/storage/log/log-store.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { RecoveredLog } from '../../../../src/storage/log/log-store.ts';
 import {
   batchHeaderBytes,
   readBatchHeader,
   segmentSeed,
   writeBatchHeader,
-} from '../../../../src/storage/segments/batch.js';
-import { sectorBytes } from '../../../../src/storage/segments/segment-header.js';
-import { sample } from '../../../soak.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
+} from '../../../../src/storage/segments/batch.ts';
+import { sectorBytes } from '../../../../src/storage/segments/segment-header.ts';
+import { sample } from '../../../soak.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
 
 const options = { segmentBytesMax: 16 * 1024 };
 const lastIndex = 123;

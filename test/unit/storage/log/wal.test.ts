@@ -4,16 +4,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax } from '../../../../src/base/limits.js';
-import type { Entry } from '../../../../src/raft/types.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
+import { commandBytesMax } from '../../../../src/base/limits.ts';
+import type { Entry } from '../../../../src/raft/types.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
 import {
   base,
   checksum,
   command,
   commands,
   WalFixture,
-} from '../../../support/storage/wal-fixture.js';
+} from '../../../support/storage/wal-fixture.ts';
 
 const none = { truncateFrom: null, hardState: null };
 

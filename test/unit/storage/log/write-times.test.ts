@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { commands, WalFixture } from '../../../support/storage/wal-fixture.js';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
 
 const none = { truncateFrom: null, hardState: null };
 

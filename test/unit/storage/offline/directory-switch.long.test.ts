@@ -5,22 +5,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
-} from '../../../../src/storage/directory/directory-files.js';
-import { promised } from '../../../../src/storage/disk/disk-errors.js';
+} from '../../../../src/storage/directory/directory-files.ts';
+import { promised } from '../../../../src/storage/disk/disk-errors.ts';
 import {
   asideDirectory,
   commitSwitch,
   finishSwitch,
   switchPaths,
-} from '../../../../src/storage/offline/directory-switch.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { untilIdle } from '../../../support/storage/until-idle.js';
-import { checksum } from '../../../support/storage/wal-fixture.js';
+} from '../../../../src/storage/offline/directory-switch.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { untilIdle } from '../../../support/storage/until-idle.ts';
+import { checksum } from '../../../support/storage/wal-fixture.ts';
 
 const parts = ['log', 'snapshots', 'store', 'incoming'];
 const oldFiles = parts.map((part) => `${part}/old`);

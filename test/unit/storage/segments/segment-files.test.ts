@@ -8,8 +8,8 @@ import {
   readWhole,
   SegmentPool,
   segmentPath,
-} from '../../../../src/storage/segments/segment-files.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
+} from '../../../../src/storage/segments/segment-files.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
 
 for (const length of [2, 3, 5]) {
   test(`a file is replaced by one of ${length} bytes before it is opened: that is read`, () => {

@@ -6,16 +6,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { Entry, Index } from '../../../../src/raft/types.js';
-import type { OpenedWal } from '../../../../src/storage/log/open-wal.js';
-import { admitAny } from '../../../../src/storage/snapshots/snapshot-reader.js';
-import type { IncomingSnapshot } from '../../../../src/storage/snapshots/snapshot-store.js';
-import type { Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
-import { commands } from '../../../support/storage/wal-fixture.js';
-import { Follower, leaderSnapshot, own } from '../incoming-fixture.js';
-import { checkEntries } from '../wal-model.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { Entry, Index } from '../../../../src/raft/types.ts';
+import type { OpenedWal } from '../../../../src/storage/log/open-wal.ts';
+import { admitAny } from '../../../../src/storage/snapshots/snapshot-reader.ts';
+import type { IncomingSnapshot } from '../../../../src/storage/snapshots/snapshot-store.ts';
+import type { Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.ts';
+import { commands } from '../../../support/storage/wal-fixture.ts';
+import { Follower, leaderSnapshot, own } from '../incoming-fixture.ts';
+import { checkEntries } from '../wal-model.ts';
 
 const snapshot = leaderSnapshot(200);
 const newer = leaderSnapshot(230);

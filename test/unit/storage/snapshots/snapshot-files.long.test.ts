@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { DiskFile } from '../../../../src/storage/disk/disk.js';
-import { listSnapshots, snapshotName } from '../../../../src/storage/snapshots/snapshot-files.js';
-import { SnapshotReading } from '../../../../src/storage/snapshots/snapshot-reader.js';
-import type { SnapshotSink } from '../../../../src/storage/snapshots/snapshot-store.js';
-import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { chunksOf, headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
-import { checksum } from '../../../support/storage/wal-fixture.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { DiskFile } from '../../../../src/storage/disk/disk.ts';
+import { listSnapshots, snapshotName } from '../../../../src/storage/snapshots/snapshot-files.ts';
+import { SnapshotReading } from '../../../../src/storage/snapshots/snapshot-reader.ts';
+import type { SnapshotSink } from '../../../../src/storage/snapshots/snapshot-store.ts';
+import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { chunksOf, headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.ts';
+import { checksum } from '../../../support/storage/wal-fixture.ts';
 
 const pathOf = (index: number): string => `data/snapshots/${snapshotName(index)}`;
 

@@ -6,12 +6,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.js';
-import type { StateRow } from '../../../../src/state/snapshots/state-rows.js';
-import { snapshotName } from '../../../../src/storage/snapshots/snapshot-files.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
-import { goldenSnapshot } from '../snapshot-golden.js';
+import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
+import type { StateRow } from '../../../../src/state/snapshots/state-rows.ts';
+import { snapshotName } from '../../../../src/storage/snapshots/snapshot-files.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.ts';
+import { goldenSnapshot } from '../snapshot-golden.ts';
 
 const rows: readonly StateRow[] = [
   { kind: 'policy', index: 4, words: [{ name: 'voters', value: '5' }] },

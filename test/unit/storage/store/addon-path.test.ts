@@ -11,8 +11,8 @@ import {
   addonPath,
   glibcVersionMin,
   installedAddon,
-} from '../../../../src/storage/store/addon-path.js';
-import { checkEngine } from '../../../../src/tools/doctor/data-checks.js';
+} from '../../../../src/storage/store/addon-path.ts';
+import { checkEngine } from '../../../../src/tools/doctor/data-checks.ts';
 
 const root = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'quorate-addon-')));
 test.after(() => fs.rmSync(root, { recursive: true }));

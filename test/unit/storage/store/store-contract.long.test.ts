@@ -7,13 +7,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ByteWriter } from '../../../../src/base/encoding/byte-writer.js';
-import { PackedRows, packRow } from '../../../../src/base/encoding/packed-rows.js';
-import { Rng } from '../../../../src/base/rng.js';
-import type { RowReader, Store, StoreView, TakeRow } from '../../../../src/base/store.js';
-import { openStore } from '../../../../src/storage/store/lmdb-store.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { sample } from '../../../soak.js';
+import { ByteWriter } from '../../../../src/base/encoding/byte-writer.ts';
+import { PackedRows, packRow } from '../../../../src/base/encoding/packed-rows.ts';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { RowReader, Store, StoreView, TakeRow } from '../../../../src/base/store.ts';
+import { openStore } from '../../../../src/storage/store/lmdb-store.ts';
+import { MemoryStore } from '../../../sim/env/memory-store.ts';
+import { sample } from '../../../soak.ts';
 import {
   assertSame,
   close,
@@ -26,7 +26,7 @@ import {
   testValue,
   text,
   write,
-} from '../../../support/storage/store-fixture.js';
+} from '../../../support/storage/store-fixture.ts';
 
 const engines: Record<string, () => Promise<Store>> = {
   memory: async () => new MemoryStore(),

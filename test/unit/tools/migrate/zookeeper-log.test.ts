@@ -6,9 +6,9 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { adler32, fileHeader } from '../../../../src/tools/migrate/zookeeper/zookeeper-files.js';
-import { importZooKeeper } from '../../../../src/tools/migrate/zookeeper/zookeeper-import.js';
-import { withDirectory } from '../../../support/server/with-directory.js';
+import { adler32, fileHeader } from '../../../../src/tools/migrate/zookeeper/zookeeper-files.ts';
+import { importZooKeeper } from '../../../../src/tools/migrate/zookeeper/zookeeper-import.ts';
+import { withDirectory } from '../../../support/server/with-directory.ts';
 
 const int = (value: number) => Buffer.from(value.toString(16).padStart(8, '0'), 'hex');
 const long = (value: number) => Buffer.from(value.toString(16).padStart(16, '0'), 'hex');

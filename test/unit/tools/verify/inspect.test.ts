@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { HardState } from '../../../../src/raft/types.js';
-import { inspectLog, type Row } from '../../../../src/tools/verify/inspect.js';
-import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { untilIdle } from '../../../support/storage/until-idle.js';
-import { checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
+import type { HardState } from '../../../../src/raft/types.ts';
+import { inspectLog, type Row } from '../../../../src/tools/verify/inspect.ts';
+import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
+import { untilIdle } from '../../../support/storage/until-idle.ts';
+import { checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.ts';
 
 async function inspect(disk: MemoryDisk): Promise<string[]> {
   const reported: string[] = [];

@@ -6,18 +6,18 @@
 import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LogFields } from '../../../../src/base/log.js';
-import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.js';
-import { tickMillis } from '../../../../src/transport/libp2p/transport-options.js';
-import { bothUp, down, type Peer, up } from '../../../support/transport/contract-world.js';
+import type { LogFields } from '../../../../src/base/log.ts';
+import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
+import { tickMillis } from '../../../../src/transport/libp2p/transport-options.ts';
+import { bothUp, down, type Peer, up } from '../../../support/transport/contract-world.ts';
 import {
   bytes,
   CollectedLog,
   Owner,
   realClock,
   within,
-} from '../../../support/transport/transport-world.js';
+} from '../../../support/transport/transport-world.ts';
 
 /** What a server has to be silent for to lose its link, milliseconds. */
 const silenceMillis = 1000;

@@ -5,17 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.js';
-import type { Transport } from '../../../../src/transport/transport.js';
+import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
 import {
   bytes,
   CollectedLog,
   Owner,
   realClock,
   within,
-} from '../../../support/transport/transport-world.js';
-import { slowPath, type Way } from './slow-path.js';
+} from '../../../support/transport/transport-world.ts';
+import { slowPath, type Way } from './slow-path.ts';
 
 async function start(name: string): Promise<{ transport: Transport; owner: Owner }> {
   const privateKey = await generatePeerKey();

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.js';
-import type { Transport } from '../../../../src/transport/transport.js';
+import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
 import {
   CollectedLog,
   Owner,
   realClock,
   within,
-} from '../../../support/transport/transport-world.js';
+} from '../../../support/transport/transport-world.ts';
 
 /** More than Node lets listen to one signal without a warning. */
 const peers = 12;

@@ -6,8 +6,8 @@
 import type { RPC } from '@chainsafe/libp2p-gossipsub/message';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { TokenBucket } from '../../../../src/base/token-bucket.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { TokenBucket } from '../../../../src/base/token-bucket.ts';
 import {
   filterGossip,
   GossipBudget,
@@ -16,7 +16,7 @@ import {
   gossipNonceBytes,
   pruneSecondsMax,
   streamLimit,
-} from '../../../../src/transport/libp2p/gossip-limits.js';
+} from '../../../../src/transport/libp2p/gossip-limits.ts';
 
 const test = suite('bounds on gossip messages');
 

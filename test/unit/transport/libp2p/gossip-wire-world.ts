@@ -4,8 +4,8 @@
 
 import { RPC } from '@chainsafe/libp2p-gossipsub/message';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
-import { signal } from '../../../support/transport/frames.js';
-import { handshake, intruder, type Server } from '../../../support/transport/hostile-world.js';
+import { signal } from '../../../support/transport/frames.ts';
+import { handshake, intruder, type Server } from '../../../support/transport/hostile-world.ts';
 
 /** Gossipsub's protocol. */
 export const gossipProtocol = '/meshsub/1.2.0';

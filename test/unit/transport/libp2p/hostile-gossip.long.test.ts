@@ -7,16 +7,16 @@
 import type { Stream } from '@libp2p/interface';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
+import { Rng } from '../../../../src/base/rng.ts';
 import {
   besiege,
   closeOf,
   closeOfStream,
   intruder,
   type Server,
-} from '../../../support/transport/hostile-world.js';
-import { bytes, realClock, within } from '../../../support/transport/transport-world.js';
-import { framedRpc, gossipProtocol, guestOf, withLength } from './gossip-wire-world.js';
+} from '../../../support/transport/hostile-world.ts';
+import { bytes, realClock, within } from '../../../support/transport/transport-world.ts';
+import { framedRpc, gossipProtocol, guestOf, withLength } from './gossip-wire-world.ts';
 
 const test = suite('unknown peers on the broadcast');
 

@@ -8,10 +8,10 @@ import { setTimeout } from 'node:timers/promises';
 import { noise } from '@libp2p/noise';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import { socketOf } from '../../../../src/transport/libp2p/patches/socket-below.js';
-import { frameKind } from '../../../../src/transport/libp2p/streams/framing.js';
-import { frame, hugeLength, signal } from '../../../support/transport/frames.js';
+import { Rng } from '../../../../src/base/rng.ts';
+import { socketOf } from '../../../../src/transport/libp2p/patches/socket-below.ts';
+import { frameKind } from '../../../../src/transport/libp2p/streams/framing.ts';
+import { frame, hugeLength, signal } from '../../../support/transport/frames.ts';
 import {
   besiege,
   closeOf,
@@ -21,8 +21,8 @@ import {
   intruder,
   rawConnection,
   startServer,
-} from '../../../support/transport/hostile-world.js';
-import { bytes, within } from '../../../support/transport/transport-world.js';
+} from '../../../support/transport/hostile-world.ts';
+import { bytes, within } from '../../../support/transport/transport-world.ts';
 
 const test = suite('unknown peers on the port');
 

@@ -11,27 +11,27 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test as testAnywhere } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
+import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
 import {
   askAgain,
   greetingIn,
   type LocalDiscoveryInit,
   localDiscovery,
   Sightings,
-} from '../../../../src/transport/libp2p/mdns.js';
-import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.js';
-import { completeOptions } from '../../../../src/transport/libp2p/transport-options.js';
-import type { Greeting, Neighbour } from '../../../../src/transport/network/greeting.js';
-import type { Transport } from '../../../../src/transport/transport.js';
-import { testWith } from '../../../requirements.js';
-import { FakeClock } from '../../../support/fake-clock.js';
-import { eventually } from '../../../support/process/eventually.js';
+} from '../../../../src/transport/libp2p/mdns.ts';
+import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.ts';
+import { completeOptions } from '../../../../src/transport/libp2p/transport-options.ts';
+import type { Greeting, Neighbour } from '../../../../src/transport/network/greeting.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
+import { testWith } from '../../../requirements.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import {
   CollectedLog,
   Owner,
   realClock,
   within,
-} from '../../../support/transport/transport-world.js';
+} from '../../../support/transport/transport-world.ts';
 
 /** A port of our own, so that nobody else's mDNS takes part, not even another run of this file. */
 const mdnsPort = 15_000 + 2 * (process.pid % 2000);

@@ -6,9 +6,9 @@
 import { privateKeyFromProtobuf, publicKeyFromRaw } from '@libp2p/crypto/keys';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.js';
-import { createSigner } from '../../../../src/transport/libp2p/signer.js';
-import { bytes } from '../../../support/transport/transport-world.js';
+import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.ts';
+import { createSigner } from '../../../../src/transport/libp2p/signer.ts';
+import { bytes } from '../../../support/transport/transport-world.ts';
 
 const test = suite('signatures');
 

@@ -4,16 +4,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax, frameBytesMax } from '../../../../src/base/limits.js';
-import type { Append, Message } from '../../../../src/raft/messages.js';
-import type { Entry } from '../../../../src/raft/types.js';
+import { commandBytesMax, frameBytesMax } from '../../../../src/base/limits.ts';
+import type { Append, Message } from '../../../../src/raft/messages.ts';
+import type { Entry } from '../../../../src/raft/types.ts';
 import {
   appendEntriesMax,
   decodeMessage,
   encodeMessage,
-} from '../../../../src/transport/messages/message-codec.js';
-import { message } from '../../../support/codecs/arbitraries.js';
-import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.js';
+} from '../../../../src/transport/messages/message-codec.ts';
+import { message } from '../../../support/codecs/arbitraries.ts';
+import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';
 
 codecSuite(test, {
   name: 'message',

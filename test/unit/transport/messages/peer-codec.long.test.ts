@@ -4,25 +4,25 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { addressesMax } from '../../../../src/base/encoding/address-list.js';
-import { commandBytesMax } from '../../../../src/base/limits.js';
+import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
+import { commandBytesMax } from '../../../../src/base/limits.ts';
 import type {
   LeaderMethod,
   OperatorRequest,
-} from '../../../../src/proto/client/operator-methods.js';
-import { Control } from '../../../../src/proto/generated/quorate/peer/v1/peer.js';
-import { encode, type Writable } from '../../../../src/proto/protobuf.js';
+} from '../../../../src/proto/client/operator-methods.ts';
+import { Control } from '../../../../src/proto/generated/quorate/peer/v1/peer.ts';
+import { encode, type Writable } from '../../../../src/proto/protobuf.ts';
 import {
   controlBytesMax,
   decodeControl,
   encodeControl,
-} from '../../../../src/transport/messages/control-codec.js';
-import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.js';
-import { decodeRequest, encodeRequest } from '../../../../src/transport/messages/operator-codec.js';
-import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.js';
-import { peersMax } from '../../../../src/transport/messages/peer-messages.js';
-import { control, forward } from '../../../support/codecs/arbitraries.js';
-import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.js';
+} from '../../../../src/transport/messages/control-codec.ts';
+import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.ts';
+import { decodeRequest, encodeRequest } from '../../../../src/transport/messages/operator-codec.ts';
+import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
+import { peersMax } from '../../../../src/transport/messages/peer-messages.ts';
+import { control, forward } from '../../../support/codecs/arbitraries.ts';
+import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';
 
 codecSuite(test, {
   name: 'forward',

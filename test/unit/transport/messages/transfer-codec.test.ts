@@ -6,17 +6,17 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { WireError } from '../../../../src/base/encoding/wire-error.js';
-import type { Entry } from '../../../../src/raft/types.js';
-import { decodeEntries, encodeEntry } from '../../../../src/storage/codecs/entry-codec.js';
+import { WireError } from '../../../../src/base/encoding/wire-error.ts';
+import type { Entry } from '../../../../src/raft/types.ts';
+import { decodeEntries, encodeEntry } from '../../../../src/storage/codecs/entry-codec.ts';
 import {
   decodeTransfer,
   encodeTransfer,
   type TransferMessage,
-} from '../../../../src/transport/messages/transfer-codec.js';
-import { logBase } from '../../../support/codecs/arbitraries.js';
-import { bytes, counter, line } from '../../../support/codecs/basic-arbitraries.js';
-import { codecSuite } from '../../../support/codecs/codec-suite.js';
+} from '../../../../src/transport/messages/transfer-codec.ts';
+import { logBase } from '../../../support/codecs/arbitraries.ts';
+import { bytes, counter, line } from '../../../support/codecs/basic-arbitraries.ts';
+import { codecSuite } from '../../../support/codecs/codec-suite.ts';
 
 type Entries = Extract<TransferMessage, { type: 'entries' }>;
 

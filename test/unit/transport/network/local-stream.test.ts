@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BatchRequest } from '../../../../src/proto/generated/quorate/v1/quorate.js';
-import { encode } from '../../../../src/proto/protobuf.js';
-import { localStreams } from '../../../../src/transport/network/local-stream.js';
-import { call } from '../../../support/api/batch-line.js';
-import { Talker } from '../../../support/api/talker.js';
+import { BatchRequest } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
+import { encode } from '../../../../src/proto/protobuf.ts';
+import { localStreams } from '../../../../src/transport/network/local-stream.ts';
+import { call } from '../../../support/api/batch-line.ts';
+import { Talker } from '../../../support/api/talker.ts';
 
 test('a client has its frames for itself: the server has others', async () => {
   const talker = new Talker();

@@ -8,16 +8,16 @@ import resolver from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.js';
-import { resolveHost } from '../../../../src/transport/network/addresses.js';
-import type { Transport } from '../../../../src/transport/transport.js';
+import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
+import { resolveHost } from '../../../../src/transport/network/addresses.ts';
+import type { Transport } from '../../../../src/transport/transport.ts';
 import {
   CollectedLog,
   Owner,
   realClock,
   within,
-} from '../../../support/transport/transport-world.js';
+} from '../../../support/transport/transport-world.ts';
 
 const test = suite('names of servers');
 

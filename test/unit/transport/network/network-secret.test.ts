@@ -5,8 +5,8 @@
 import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KeyedTokenBucket } from '../../../../src/base/token-bucket.js';
-import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.js';
+import { KeyedTokenBucket } from '../../../../src/base/token-bucket.ts';
+import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.ts';
 
 const test = suite('secrets of the network');
 

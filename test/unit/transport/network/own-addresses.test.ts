@@ -5,8 +5,8 @@
 import type { NetworkInterfaceInfo } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { addressesMax } from '../../../../src/base/encoding/address-list.js';
-import { OwnAddresses } from '../../../../src/transport/network/own-addresses.js';
+import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
+import { OwnAddresses } from '../../../../src/transport/network/own-addresses.ts';
 
 type Interfaces = Record<string, readonly string[]>;
 

@@ -8,10 +8,10 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { endianness } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nodeClock } from '../../../../src/base/node-clock.js';
-import { type Owner, SocketOwners } from '../../../../src/transport/network/socket-owners.js';
-import { ipv6, linux, testWith } from '../../../requirements.js';
-import { FakeClock } from '../../../support/fake-clock.js';
+import { nodeClock } from '../../../../src/base/node-clock.ts';
+import { type Owner, SocketOwners } from '../../../../src/transport/network/socket-owners.ts';
+import { ipv6, linux, testWith } from '../../../requirements.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 const loopback = endianness() === 'LE' ? '0100007F' : '7F000001';
 

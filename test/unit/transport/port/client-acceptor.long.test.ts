@@ -9,19 +9,19 @@ import { connect, type Socket } from 'node:net';
 import * as tls from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createClientDialer } from '../../../../src/client/connection/client-dialer.js';
+import { createClientDialer } from '../../../../src/client/connection/client-dialer.ts';
 import {
   clientProtocol,
   clientTls,
   offerOf,
-} from '../../../../src/transport/network/client-encryption.js';
-import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.js';
-import { FairQueue } from '../../../../src/transport/port/fair-queue.js';
-import { type Protocol, protocolOf } from '../../../../src/transport/port/new-connection.js';
-import { freePort } from '../../../support/process/free-port.js';
-import { rejection } from '../../../support/transport/contract-world.js';
-import { besiege, type Server, startServer } from '../../../support/transport/hostile-world.js';
-import { realClock, within } from '../../../support/transport/transport-world.js';
+} from '../../../../src/transport/network/client-encryption.ts';
+import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.ts';
+import { FairQueue } from '../../../../src/transport/port/fair-queue.ts';
+import { type Protocol, protocolOf } from '../../../../src/transport/port/new-connection.ts';
+import { freePort } from '../../../support/process/free-port.ts';
+import { rejection } from '../../../support/transport/contract-world.ts';
+import { besiege, type Server, startServer } from '../../../support/transport/hostile-world.ts';
+import { realClock, within } from '../../../support/transport/transport-world.ts';
 
 const secret = parseSecret(newSecretText());
 

@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BackupFolder } from '../../../../../src/tools/backup/continuous/backup-folder.js';
-import { DirectoryStore } from '../../../../../src/tools/backup/continuous/object-store.js';
-import { RetryingStore } from '../../../../../src/tools/backup/continuous/retrying-store.js';
-import { tryWriting, writeOnce } from '../../../../../src/tools/backup/continuous/write-once.js';
-import { temporaryPath } from '../../../../../src/tools/temporary-path.js';
-import { StoreClock } from '../../../../support/backup/store-clock.js';
+import { BackupFolder } from '../../../../../src/tools/backup/continuous/backup-folder.ts';
+import { DirectoryStore } from '../../../../../src/tools/backup/continuous/object-store.ts';
+import { RetryingStore } from '../../../../../src/tools/backup/continuous/retrying-store.ts';
+import { tryWriting, writeOnce } from '../../../../../src/tools/backup/continuous/write-once.ts';
+import { temporaryPath } from '../../../../../src/tools/temporary-path.ts';
+import { StoreClock } from '../../../../support/backup/store-clock.ts';
 
 const { link, open } = fs.promises;
 const failing = (code: string) => () => Promise.reject(Object.assign(new Error(code), { code }));

@@ -8,10 +8,10 @@ import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runSnapshotCommand } from '../../../../../src/server/backup/commands.js';
-import type { ObjectStore } from '../../../../../src/tools/backup/continuous/object-store.js';
-import { RetryingStore } from '../../../../../src/tools/backup/continuous/retrying-store.js';
-import { FakeClock } from '../../../../support/fake-clock.js';
+import { runSnapshotCommand } from '../../../../../src/server/backup/commands.ts';
+import type { ObjectStore } from '../../../../../src/tools/backup/continuous/object-store.ts';
+import { RetryingStore } from '../../../../../src/tools/backup/continuous/retrying-store.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const reset = Object.assign(new Error('aborted'), { code: 'ECONNRESET' });
 const never = () => new Promise<never>(() => {});

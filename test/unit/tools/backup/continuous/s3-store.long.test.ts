@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { StoredFile } from '../../../../../src/tools/backup/continuous/backup-folder.js';
-import { tryWriting, writeOnce } from '../../../../../src/tools/backup/continuous/write-once.js';
-import { temporaryPath } from '../../../../../src/tools/temporary-path.js';
-import { openssl, testWith } from '../../../../requirements.js';
-import { type Call, faults, OddS3 } from '../../../../support/backup/odd-s3.js';
+import type { StoredFile } from '../../../../../src/tools/backup/continuous/backup-folder.ts';
+import { tryWriting, writeOnce } from '../../../../../src/tools/backup/continuous/write-once.ts';
+import { temporaryPath } from '../../../../../src/tools/temporary-path.ts';
+import { openssl, testWith } from '../../../../requirements.ts';
+import { type Call, faults, OddS3 } from '../../../../support/backup/odd-s3.ts';
 
 const point = { index: 1, revision: 1, timeMillis: 0 };
 const messageOf = (work: Promise<unknown>) => work.then(String, ({ message }: Error) => message);

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withTwoDashes } from '../../../../../src/cli/etcd/etcd.js';
-import type { EtcdStart } from '../../../../../src/tools/migrate/etcd/etcd-cluster-flags.js';
-import { translateEtcdFlags } from '../../../../../src/tools/migrate/etcd/etcd-flags.js';
-import { EtcdSettings } from '../../../../../src/tools/migrate/etcd/etcd-settings.js';
-import { namedFlags, rejectedFlags, usedFlags } from './etcd-flag-names.js';
+import { withTwoDashes } from '../../../../../src/cli/etcd/etcd.ts';
+import type { EtcdStart } from '../../../../../src/tools/migrate/etcd/etcd-cluster-flags.ts';
+import { translateEtcdFlags } from '../../../../../src/tools/migrate/etcd/etcd-flags.ts';
+import { EtcdSettings } from '../../../../../src/tools/migrate/etcd/etcd-settings.ts';
+import { namedFlags, rejectedFlags, usedFlags } from './etcd-flag-names.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-flags-'));
 test.after(() => rmSync(directory, { recursive: true }));

@@ -8,8 +8,8 @@ import * as assert from 'uvu/assert';
 import {
   CopyDetector,
   type RunConnection,
-} from '../../../../../src/transport/libp2p/connections/copy-detector.js';
-import type { Handshake } from '../../../../../src/transport/messages/handshake.js';
+} from '../../../../../src/transport/libp2p/connections/copy-detector.ts';
+import type { Handshake } from '../../../../../src/transport/messages/handshake.ts';
 
 const common: Omit<Handshake, 'life' | 'addresses'> = {
   clusterName: 'test',

@@ -5,10 +5,10 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Backoff } from '../../../../../src/base/backoff.js';
-import { Rng } from '../../../../../src/base/rng.js';
-import { Dialler } from '../../../../../src/transport/libp2p/connections/dialler.js';
-import { FakeClock } from '../../../../support/fake-clock.js';
+import { Backoff } from '../../../../../src/base/backoff.ts';
+import { Rng } from '../../../../../src/base/rng.ts';
+import { Dialler } from '../../../../../src/transport/libp2p/connections/dialler.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const test = suite('dialler');
 

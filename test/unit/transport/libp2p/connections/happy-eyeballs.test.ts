@@ -9,9 +9,9 @@ import * as assert from 'uvu/assert';
 // biome-ignore format: on one line, this import would be too long.
 import {
   dialHappyEyeballs,
-} from '../../../../../src/transport/libp2p/connections/happy-eyeballs.js';
-import { FakeClock } from '../../../../support/fake-clock.js';
-import { within } from '../../../../support/transport/transport-world.js';
+} from '../../../../../src/transport/libp2p/connections/happy-eyeballs.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { within } from '../../../../support/transport/transport-world.ts';
 
 interface Dial {
   readonly address: string;

@@ -6,14 +6,14 @@ import { suite } from 'uvu';
 // biome-ignore format: on one line, this import would be too long.
 import {
   createTransport,
-} from '../../../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { generatePeerKey } from '../../../../../src/transport/libp2p/peer-key.js';
-import type { TransportOptions } from '../../../../../src/transport/libp2p/transport-options.js';
-import type { Transport } from '../../../../../src/transport/transport.js';
-import { freePort } from '../../../../support/process/free-port.js';
-import type { ContractWorld } from '../../../../support/transport/contract-world.js';
-import { transportContract } from '../../../../support/transport/transport-contract.js';
-import { CollectedLog, realClock, within } from '../../../../support/transport/transport-world.js';
+} from '../../../../../src/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../../../src/transport/libp2p/peer-key.ts';
+import type { TransportOptions } from '../../../../../src/transport/libp2p/transport-options.ts';
+import type { Transport } from '../../../../../src/transport/transport.ts';
+import { freePort } from '../../../../support/process/free-port.ts';
+import type { ContractWorld } from '../../../../support/transport/contract-world.ts';
+import { transportContract } from '../../../../support/transport/transport-contract.ts';
+import { CollectedLog, realClock, within } from '../../../../support/transport/transport-world.ts';
 
 const test = suite('the transport over libp2p');
 

@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../../../src/base/log.js';
+import { silentLog } from '../../../../../src/base/log.ts';
 // biome-ignore format: on one line, this import would be too long.
 import type {
   PeerConnection,
-} from '../../../../../src/transport/libp2p/connections/peer-connection.js';
-import { PeerLink } from '../../../../../src/transport/libp2p/connections/peer-link.js';
+} from '../../../../../src/transport/libp2p/connections/peer-connection.ts';
+import { PeerLink } from '../../../../../src/transport/libp2p/connections/peer-link.ts';
 
 class FakeConnection {
   isUp = true;

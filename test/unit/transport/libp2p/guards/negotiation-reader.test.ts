@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 // biome-ignore format: on one line, this import would be too long.
 import {
   NegotiationReader,
-} from '../../../../../src/transport/libp2p/guards/negotiation-reader.js';
+} from '../../../../../src/transport/libp2p/guards/negotiation-reader.ts';
 
 const test = suite('prologue reader');
 

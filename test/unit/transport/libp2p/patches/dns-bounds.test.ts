@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import {
   type LocalDiscoveryInit,
   localDiscovery,
-} from '../../../../../src/transport/libp2p/mdns.js';
+} from '../../../../../src/transport/libp2p/mdns.ts';
 
 const socketModule = createRequire(import.meta.resolve('@libp2p/mdns')).resolve('multicast-dns');
 const dns: typeof import('dns-packet') = createRequire(socketModule)('dns-packet');

@@ -7,7 +7,7 @@ import { LengthPrefixedDecoder, streamPair } from '@libp2p/utils';
 import type { Uint8ArrayList } from 'uint8arraylist';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { skipNeedlessWork } from '../../../../../src/transport/libp2p/patches/needless-work.js';
+import { skipNeedlessWork } from '../../../../../src/transport/libp2p/patches/needless-work.ts';
 
 /** Decodes chunks of two-byte lengths; the frames, and how often the reader saw no bytes at all. */
 function decoded(chunks: readonly Uint8Array[]): { frames: number[][]; emptyReads: number } {

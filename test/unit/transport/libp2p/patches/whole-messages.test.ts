@@ -5,7 +5,7 @@
 import { Socket } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { besiege } from '../../../../support/transport/hostile-world.js';
+import { besiege } from '../../../../support/transport/hostile-world.ts';
 
 test(
   'the length of a message, its content and its tag are written together',

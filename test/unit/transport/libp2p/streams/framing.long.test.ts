@@ -5,9 +5,9 @@
 import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../../src/base/rng.js';
-import { FrameReader, frameKind } from '../../../../../src/transport/libp2p/streams/framing.js';
-import { frame as encode, hugeLength, signal } from '../../../../support/transport/frames.js';
+import { Rng } from '../../../../../src/base/rng.ts';
+import { FrameReader, frameKind } from '../../../../../src/transport/libp2p/streams/framing.ts';
+import { frame as encode, hugeLength, signal } from '../../../../support/transport/frames.ts';
 
 const test = suite('framing');
 

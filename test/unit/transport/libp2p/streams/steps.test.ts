@@ -5,8 +5,8 @@
 import { setImmediate as microtasksDone } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Steps } from '../../../../../src/transport/libp2p/streams/steps.js';
-import { FakeClock } from '../../../../support/fake-clock.js';
+import { Steps } from '../../../../../src/transport/libp2p/streams/steps.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
 
 /** Adds ten steps, each of which takes four milliseconds after its first `await`. */
 function tenSteps(bytes: number) {

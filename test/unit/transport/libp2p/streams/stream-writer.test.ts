@@ -6,12 +6,12 @@ import type { Stream } from '@libp2p/interface';
 import type { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FrameReader } from '../../../../../src/transport/libp2p/streams/framing.js';
+import { FrameReader } from '../../../../../src/transport/libp2p/streams/framing.ts';
 import {
   type QueueRules,
   StreamWriter,
-} from '../../../../../src/transport/libp2p/streams/stream-writer.js';
-import { bytes, realClock, text } from '../../../../support/transport/transport-world.js';
+} from '../../../../../src/transport/libp2p/streams/stream-writer.ts';
+import { bytes, realClock, text } from '../../../../support/transport/transport-world.ts';
 
 const test = suite('stream writer');
 
