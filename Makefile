@@ -6,7 +6,6 @@ SHELL := /bin/sh
 MAKEFLAGS += --no-print-directory
 
 BIN := node_modules/.bin
-NODE_TS := node --import tsx
 # Seven times as fast as typescript 6, which stays for the tools that need its API.
 TSC := node node_modules/typescript-native/bin/tsc
 
@@ -34,8 +33,8 @@ flag = $(if $(strip $(2)),$(1) $(call quote,$(strip $(2))))
 # The words of ONLY, which spaces or commas separate.
 only = $(foreach word,$(subst $(comma), ,$(ONLY)),$(call quote,$(word)))
 
-test_flags = $(call flag,--jobs,$(JOBS)) $(if $(STRICT),--strict) $(if $(COVERAGE),--coverage) \
-  $(call flag,--except,$(EXCEPT)) $(only)
+test_flags = $(call flag,--jobs,$(JOBS)) $(if $(STRICT),--strict) $(if $(FAILED),--failed) \
+  $(if $(COVERAGE),--coverage) $(call flag,--except,$(EXCEPT)) $(only)
 server_flags = \
   $(call flag,--mode,$(MODE)) \
   $(call flag,--id,$(SERVER_ID)) \
@@ -109,7 +108,7 @@ help:
 ## Run
 
 run-server: program ## Start one server; PEERS=HOST:PORT,… joins the cluster they are in
-	@$(if $(unknown),$(NODE_TS) bin/check-variables.js $(call quote,$(unknown)) $(call quote,$(value server_flags)))
+	@$(if $(unknown),node bin/check-variables.js $(call quote,$(unknown)) $(call quote,$(value server_flags)))
 	@exec node bin/quorate.js start $(server_flags)
 
 cluster: program ## Start a cluster of N=3 servers on this machine; Ctrl-C ends it
@@ -119,25 +118,25 @@ kill-leader: program ## Kill (-9) the leader of the cluster on this machine
 	@exec node bin/quorate.js dev kill-leader
 
 demo: program ## Watch servers find each other, lose two, go on, and heal
-	@exec $(NODE_TS) test/demo/demo.ts
+	@exec node test/demo/demo.ts
 
 failover-test: program ## Kill the leader of three servers; show who takes over, and how fast
-	@exec $(NODE_TS) test/demo/failover-test.ts
+	@exec node test/demo/failover-test.ts
 
 stale-read-demo: program
-	@exec $(NODE_TS) test/demo/stale-read-demo.ts
+	@exec node test/demo/stale-read-demo.ts
 
 ## Test
 
 # What the long files need besides. ONLY may name such a file.
 for_long := build browser-packages
 
-test: program test-packages $(if $(ONLY),$(for_long)) $(if $(COVERAGE),lint-packages)
+test: program test-packages $(if $(ONLY)$(FAILED),$(for_long)) $(if $(COVERAGE),lint-packages)
 test: ## Run the tests, in two minutes; ONLY=raft/quorum runs those that match
-	@$(NODE_TS) test/run.ts $(test_flags)
+	@node test/run.ts $(test_flags)
 
 test-long: test-packages $(for_long) ## Run the other tests; bin/install-tools.sh installs what they need
-	@$(NODE_TS) test/run.ts --long $(test_flags)
+	@node test/run.ts --long $(test_flags)
 
 check: check-code test ## Check types, lint, imports and dead code, and run the tests
 
@@ -165,37 +164,37 @@ check-workflows:
 # Installs the package on other versions of Node, and the last commit from git.
 check-package: build test-packages
 	for version in 20.17 22 24; do \
-	  npx --yes --package=node@$$version -- $(NODE_TS) test/run.ts process/package || exit 1; \
+	  npx --yes --package=node@$$version -- node test/run.ts process/package || exit 1; \
 	done
 	@directory=$$(mktemp -d); trap 'rm -rf "$$directory"' EXIT; \
 	cd "$$directory" && npm install "git+file://$(CURDIR)" && node_modules/.bin/quorate --version
 
 sim: generated
-	@exec $(NODE_TS) test/sim/run.ts $(call flag,--jobs,$(JOBS)) $(call flag,--seed,$(SEED)) \
+	@exec node test/sim/run.ts $(call flag,--jobs,$(JOBS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--count,$(COUNT)) $(call flag,--servers,$(SERVERS)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--without,$(WITHOUT))
 
 mutants: test-packages $(for_long)
-	@exec $(NODE_TS) test/mutants/run.ts $(call flag,--jobs,$(JOBS)) $(only)
+	@exec node test/mutants/run.ts $(call flag,--jobs,$(JOBS)) $(only)
 
 lab: build test-packages
-	@exec $(NODE_TS) test/lab/run.ts $(call flag,--scenario,$(SCENARIO)) \
+	@exec node test/lab/run.ts $(call flag,--scenario,$(SCENARIO)) \
 	  $(call flag,--seconds,$(SECONDS)) $(call flag,--seed,$(SEED)) \
 	  $(call flag,--without,$(WITHOUT)) $(call flag,--count,$(COUNT))
 
 TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools
 compat: build test-packages
-	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(only)
+	@PATH="$$PATH:$(TOOLS)/bin" node test/compat/run.ts $(only)
 
 # All suites as a whole, for hours. SIZE=small takes five.
 soak: build install
 	@mkdir -p soak; exec 9>soak/.lock; \
 	flock -n 9 || { echo "soak: another one runs in this clone: wait for it" >&2; exit 2; }; \
-	exec $(NODE_TS) test/soak/run.ts $(call flag,--size,$(SIZE)) $(only)
+	exec node test/soak/run.ts $(call flag,--size,$(SIZE)) $(only)
 
 # One report on the results in soak/, which may come from several machines.
 soak-report: generated
-	@$(NODE_TS) test/soak/run.ts --report $(call flag,--size,$(SIZE))
+	@node test/soak/run.ts --report $(call flag,--size,$(SIZE))
 
 ## Develop
 
@@ -233,7 +232,7 @@ node_modules/.installed: package-lock.json
 
 # LMDB's prebuilt addon needs glibc 2.34. On an older Linux it is compiled, with the headers of the
 # installed Node.js if it has them. Clients need no addon, so a failure does not end the build.
-loads_addon := $(NODE_TS) -e "import('./src/storage/store/addon-path.ts').then((m) => m.addonPath())"
+loads_addon := node -e "import('./src/storage/store/addon-path.ts').then((m) => m.addonPath())"
 node_modules/.addon: node_modules/.installed
 	@$(loads_addon) 2>/dev/null && touch $@ && exit; \
 	$(MAKE) -s node_modules/.installed-library; \
@@ -266,14 +265,14 @@ dist/program/licenses.txt: dist/outputs.json node_modules/.installed-library bin
 
 fix: install ## Format the code, fix lint, update the tables of settings; nothing else changes files
 	@$(BIN)/biome check --write
-	@FIX=1 $(NODE_TS) test/unit/server/settings/settings.test.ts
+	@FIX=1 node test/unit/server/settings/settings.test.ts
 
 bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join
-	@exec $(NODE_TS) test/bench/bench.ts
+	@exec node test/bench/bench.ts
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.
 bench-%: test/bench/%.ts build test-packages bench-packages
-	@PATH="$$PATH:$(TOOLS)/bin" exec $(NODE_TS) $<
+	@PATH="$$PATH:$(TOOLS)/bin" exec node $<
 
 deb: build
 	@docs/deploy/debian/build.sh
@@ -286,7 +285,7 @@ audit: build
 
 SITE := docs/site/vitepress
 site: install $(SITE)/node_modules/.package-lock.json ## Build the documentation as a site, in dist/site
-	$(NODE_TS) docs/site/gather.ts
+	node docs/site/gather.ts
 	$(BIN)/typedoc --options docs/typedoc.json --logLevel Warn
 	$(SITE)/$(BIN)/vitepress build $(SITE)
 

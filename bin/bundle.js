@@ -15,7 +15,7 @@ export const program = 'dist/program';
 
 /** The options of esbuild for code that Node runs. */
 export const compiling = {
-  target: 'node20.17',
+  target: 'node26',
   sourcemap: true,
   sourcesContent: false,
   logLevel: 'warning',

@@ -2,7 +2,7 @@
  * Fails if a variable that was given to make is a near miss of one that its target knows. Make
  * itself ignores such a variable, and a server without its PEERS creates a second cluster.
  *
- * Usage: node --import tsx bin/check-variables.js 'NAME …' TEXT
+ * Usage: node bin/check-variables.js 'NAME …' TEXT
  * TEXT is the part of the Makefile that uses the known variables.
  */
 

@@ -3,7 +3,7 @@
  * generated references. A linked source file becomes a page. The indexes for users and
  * for contributors are the menu.
  *
- * Usage: node --import tsx docs/site/gather.ts
+ * Usage: node docs/site/gather.ts
  */
 
 import * as fs from 'node:fs';

@@ -86,9 +86,9 @@ export async function measureApart(
       ip: network.address(at),
       words: network.command(at, []),
     }));
-    const node = [process.execPath, '--import', 'tsx', distantProgram];
     const [file, ...words] = network.command(clients, [
-      ...node,
+      process.execPath,
+      distantProgram,
       JSON.stringify({ ...order, hosts }),
     ]);
     const child = spawn(file as string, words, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });

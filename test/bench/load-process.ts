@@ -23,7 +23,7 @@ export class LoadProcess {
   /** @param environment added to that of this process. */
   constructor(environment: Readonly<Record<string, string>> = {}) {
     const env = { ...process.env, ...environment };
-    this.#child = fork(program, { execArgv: ['--import', 'tsx'], env });
+    this.#child = fork(program, { execArgv: [], env });
     this.#child.on('message', (news: LoadNews) => this.#heard(news));
     this.#child.once('exit', (code, signal) => {
       this.#heard({ type: 'failed', reason: `the load process ended (${code ?? signal})` });

@@ -52,7 +52,7 @@ for (const [program, settings, code, says] of rows) {
   const words = Object.entries(settings).map(([name, value]) => `${name}=${value}`);
   test(`${words.join(' ')} ends ${program} with exit code ${code}: ${says}`, () => {
     const file = fileURLToPath(new URL(program, import.meta.url));
-    const { status, stdout, stderr } = spawnSync(process.execPath, ['--import', 'tsx', file], {
+    const { status, stdout, stderr } = spawnSync(process.execPath, [file], {
       env: { PATH: process.env['PATH'], ...settings },
       encoding: 'utf8',
       timeout: 30_000,

@@ -2,7 +2,7 @@
  * `make compat`: real programs use Quorate as their etcd or ZooKeeper, while its leader is killed.
  * A check fails if its program is missing. `bin/install-tools.sh compat` installs them.
  *
- * Usage: node --import tsx test/compat/run.ts [NAME …]
+ * Usage: node test/compat/run.ts [NAME …]
  */
 
 import { spawnSync } from 'node:child_process';

@@ -8,7 +8,7 @@ set -eu
 
 here=test/containers
 case ${1:-} in
-compose) ! docker info >/dev/null 2>&1 || exec node --import tsx $here/compose.ts ;;
+compose) ! docker info >/dev/null 2>&1 || exec node $here/compose.ts ;;
 pods) ;;
 *) echo "Usage: $0 compose|pods" >&2 && exit 2 ;;
 esac
@@ -25,10 +25,10 @@ if [ "$1" = compose ]; then
   # shellcheck disable=SC2016 # The inner shell replaces $0 and $@.
   sh $here/sandbox.sh sh $here/podman.sh "$work" \
     sh -ec 'podman load --quiet --input "$0"; exec "$@"' "$archive" \
-    node --import tsx $here/compose.ts
+    node $here/compose.ts
 else
   cache=$HOME/.cache/quorate
   PATH=$cache/containerd/usr/bin:$cache/runc/usr/sbin:$PATH:$tools/bin
   sh $here/sandbox.sh sh $here/kubernetes.sh "$work" "$archive" \
-    node --import tsx $here/pods.ts "$work"
+    node $here/pods.ts "$work"
 fi

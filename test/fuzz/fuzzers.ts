@@ -112,7 +112,7 @@ export class Fuzzing {
         if (typeof fuzzer === 'function') this.#local(fuzzer, chances, tally);
         else await this.#remote(fuzzer, chances, tally);
       } catch (cause) {
-        const again = `SEED=${first} SECONDS=1 node --import tsx test/fuzz/run.ts ${name}`;
+        const again = `SEED=${first} SECONDS=1 node test/fuzz/run.ts ${name}`;
         throw new Error(`${(cause as Error).stack}\nto repeat the last inputs: ${again}`);
       }
     }

@@ -2,7 +2,7 @@
  * Runs the named fuzzers, or all, one after the other for SECONDS (60) each. SEED is that of the
  * first input (random). It goes on after a failure, and then exits with 1.
  *
- * Usage: make build && node --import tsx test/fuzz/run.ts [FUZZER …]
+ * Usage: make build && node test/fuzz/run.ts [FUZZER …]
  */
 
 import { randomInt } from 'node:crypto';

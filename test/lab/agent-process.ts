@@ -8,13 +8,11 @@ import { CalledProcess } from '../support/process/called-process.ts';
 import type { AgentCalls } from './agent-calls.ts';
 
 const program = fileURLToPath(new URL('./agent.ts', import.meta.url));
-/** The loader's full path, because the agent runs in another working directory. */
-const loader = import.meta.resolve('tsx');
 
 /** One agent. */
 export class AgentProcess extends CalledProcess<AgentCalls> {
   /** @param prefix the words that run a command in the agent's host. */
   constructor(prefix: readonly string[]) {
-    super([...prefix, process.execPath, '--import', loader, program]);
+    super([...prefix, process.execPath, program]);
   }
 }

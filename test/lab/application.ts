@@ -45,8 +45,8 @@ export class Application {
 
   constructor(lab: Lab, host: number, order: ApplicationOrder) {
     this.#lanes = (order.clients ?? 1) * (order.outstanding ?? 1);
-    const node = [process.execPath, '--import', import.meta.resolve('tsx')];
-    const [file, ...words] = lab.network.command(host, [...node, main, JSON.stringify(order)]);
+    const command = [process.execPath, main, JSON.stringify(order)];
+    const [file, ...words] = lab.network.command(host, command);
     this.#child = spawn(file as string, words, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
     this.#ended = new Promise((resolve) => this.#child.once('exit', resolve));
     this.#child.on('message', (write: Write) => {

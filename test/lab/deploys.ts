@@ -38,7 +38,7 @@ const metricsPort = 9464;
 /** Only three servers catch up at a time, and seven start at once on few cores. */
 const readyMillisMax = 90_000;
 
-/** Builds the program that embeds a server. Under tsx it would take several times as long to start.
+/** Bundles the program that embeds a server, which then starts several times as fast.
  * @returns the program's file */
 function buildEmbedded({ directory }: Lab): string {
   const outfile = `${directory}/embedded-quorate.js`;

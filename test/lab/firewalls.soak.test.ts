@@ -78,7 +78,7 @@ test(
     await hide(lab, lab.running);
     const { host, address } = lab.server(5);
     const behind = lab.running.map((server) => lab.network.address(server.host));
-    const words = [process.execPath, '--import', import.meta.resolve('tsx'), balancerProgram];
+    const words = [process.execPath, balancerProgram];
     const balancer = new Running(lab.network.command(host, [...words, ...behind]), '.', {});
     await balancer.says('listening');
     const times: number[] = [];

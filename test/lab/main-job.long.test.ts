@@ -69,7 +69,7 @@ async function formCluster(lab: Lab, usesPeers: boolean): Promise<void> {
 async function assertKeptOut(lab: Lab, stranger: LabServer, member: LabServer): Promise<void> {
   await stranger.start(closedCommand(member));
   assert.match(await stepOf(stranger), 'quorate secret show');
-  const own = [process.execPath, '--import', 'tsx', 'test/lab/stranger.ts'];
+  const own = [process.execPath, 'test/lab/stranger.ts'];
   const where = [...member.address.split(':'), String(metricsPort)];
   const [file, ...words] = lab.network.command(stranger.host, [...own, ...where]);
   const env = plainEnvironment(stranger.home);

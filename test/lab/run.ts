@@ -53,7 +53,7 @@ function wholeNumber(name: string, text: string): number {
 /** Runs the tests of the lab, also those that `make test-long` leaves to the soak. */
 function runTests(filter: string): number {
   // Two at a time, because each one runs up to six servers under load.
-  const words = ['--import', 'tsx', runner, '--strict', '--jobs', '2', filter];
+  const words = [runner, '--strict', '--jobs', '2', filter];
   const env = { ...process.env, SOAK: '1' };
   const { status } = spawnSync(process.execPath, words, { stdio: 'inherit', env });
   return status ?? 1;

@@ -1,7 +1,7 @@
 /**
  * What a host that was given nothing gets from a server, by each protocol.
  *
- * Usage: node --import tsx test/lab/stranger.ts HOST PORT METRICS_PORT. It prints one line of JSON,
+ * Usage: node test/lab/stranger.ts HOST PORT METRICS_PORT. It prints one line of JSON,
  * with the answer to each request.
  */
 

@@ -11,7 +11,7 @@ import { sample } from '../soak.ts';
 import { worlds } from './worlds.ts';
 
 function explore(asked: readonly string[], env: NodeJS.ProcessEnv): [number | null, string] {
-  const preloads = ['--import', 'tsx', '--import', './test/model/register.ts'];
+  const preloads = ['--import', './test/model/register.ts'];
   const run = spawnSync(process.execPath, [...preloads, 'test/model/run.ts', ...asked], {
     // Empty, not absent: Node hands it on otherwise.
     env: { ...process.env, NODE_V8_COVERAGE: '', MUTANT: '', SECONDS: '60', ...env },

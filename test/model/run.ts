@@ -1,7 +1,7 @@
 /**
  * Explores the named worlds and prints how far it got.
  *
- * Usage: node --import tsx --import ./test/model/register.ts test/model/run.ts [WORLD …]
+ * Usage: node --import ./test/model/register.ts test/model/run.ts [WORLD …]
  * STATES=n and SECONDS=n bound each world.
  */
 

@@ -3,15 +3,12 @@
  * the time, and prove nothing about a mutant. uvu has no filter by name, so its source is patched.
  */
 
-import { register } from 'node:module';
 import { mutants } from './mutants.ts';
+import { loadPatched } from './source-hooks.ts';
 
 const file = process.argv[1] ?? '';
 const names = mutants.flatMap(({ killer }) =>
   file.endsWith(`/${killer.file}`) ? killer.test : [],
 );
 const to = `tests.filter(({ name }) => ${JSON.stringify(names)}.some((n) => name.includes(n)))`;
-register('./source-hooks.ts', {
-  parentURL: import.meta.url,
-  data: [{ file: 'uvu/dist/index.mjs', from: 'only.length ? only : tests', to }],
-});
+loadPatched([{ file: 'uvu/dist/index.mjs', from: 'only.length ? only : tests', to }]);

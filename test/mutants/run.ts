@@ -3,7 +3,7 @@
  * and which are stale. First the killers run without a mutant: a test that fails anyway
  * kills nothing. Exit code 1 when any mutant is not killed.
  *
- * Usage: node --import tsx test/mutants/run.ts [--jobs N] [--sim COUNT] [NAME-PART …]
+ * Usage: node test/mutants/run.ts [--jobs N] [--sim COUNT] [NAME-PART …]
  *   --sim COUNT  hands each mutant to the simulator instead and prints the first seed, of so many,
  *                that finds it; checks nothing
  */
@@ -11,6 +11,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { compileCache } from '../runner/compile-cache.ts';
 import { takeShard } from '../soak/shard.ts';
 import type { Mutant } from './mutant.ts';
 import { mutants } from './mutants.ts';
@@ -38,8 +39,13 @@ function runFile(file: string, mutant: Mutant | null): Promise<Run> {
   const preloads = ['--import', './test/mutants/killers-only.ts'];
   if (mutant !== null) preloads.push('--import', './test/mutants/register.ts');
   const { FORCE_COLOR: _, ...env } = process.env;
-  const child = spawn(process.execPath, ['--import', 'tsx', ...preloads, `test/${file}`], {
-    env: { ...env, NO_COLOR: '1', ...(mutant !== null && { MUTANT: mutant.name }) },
+  const child = spawn(process.execPath, [...preloads, `test/${file}`], {
+    env: {
+      ...env,
+      NO_COLOR: '1',
+      NODE_COMPILE_CACHE: compileCache,
+      ...(mutant !== null && { MUTANT: mutant.name }),
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let output = '';

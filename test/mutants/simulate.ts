@@ -18,7 +18,7 @@ export interface Search {
  * simulator cannot.
  */
 export function simulate(mutant: Mutant, count: number, jobs: number): Promise<Search> {
-  const preloads = ['--import', 'tsx', '--import', './test/mutants/register.ts'];
+  const preloads = ['--import', './test/mutants/register.ts'];
   const seeds = ['--seed', '1', '--count', String(count), '--jobs', String(jobs)];
   const child = spawn(process.execPath, [...preloads, 'test/sim/run.ts', ...seeds], {
     // A group of its own: its workers end with it.

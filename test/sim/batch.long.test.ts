@@ -65,7 +65,7 @@ test('with a rule broken on purpose the command breaks it again', () => {
   const run = { seed: 21, seconds: 60, servers: 5, without: ['wipe', 'locks'] } as const;
   assert.is(
     replayCommand(run, 'half-is-a-majority'),
-    'MUTANT=half-is-a-majority node --import tsx --import ./test/mutants/register.ts ' +
+    'MUTANT=half-is-a-majority node --import ./test/mutants/register.ts ' +
       'test/sim/run.ts --seed 21 --count 1 --seconds 60 --servers 5 --without wipe,locks',
   );
 });

@@ -33,7 +33,7 @@ export function replayCommand(
     const settings = words.map(([name, value]) => `${name.toUpperCase()}=${value}`);
     return ['make sim', ...settings].join(' ');
   }
-  const preloads = '--import tsx --import ./test/mutants/register.ts';
+  const preloads = '--import ./test/mutants/register.ts';
   const flags = words.map(([name, value]) => `--${name} ${value}`);
   return [`MUTANT=${mutant} node ${preloads} test/sim/run.ts`, ...flags].join(' ');
 }

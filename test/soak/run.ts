@@ -2,7 +2,7 @@
  * `make soak`: runs all suites as a whole on the commit that is checked out, and writes a report.
  * It continues where an earlier run on that commit was interrupted (docs/dev/testing.md).
  *
- * Usage: node --import tsx test/soak/run.ts [NAME-PART …]
+ * Usage: node test/soak/run.ts [NAME-PART …]
  *   --size small  runs the small soak, which also adds each result to a page of the documentation.
  *                 Unless steps are named, it leaves out those that have passed on any commit
  *   --report      runs nothing, and writes the report. Exit code 0 only if all steps have passed

@@ -4,10 +4,8 @@
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Result, Results, type StepOptions } from './results.ts';
@@ -94,8 +92,7 @@ function commitFile(path: string, text: string): string {
 
 /** Runs the soak's command in the directory. @returns its exit code and its output */
 function soakCommand(...words: readonly string[]): string {
-  const loader = pathToFileURL(createRequire(resolve('package.json')).resolve('tsx')).href;
-  const all = ['--import', loader, resolve('test/soak/run.ts'), ...words];
+  const all = [resolve('test/soak/run.ts'), ...words];
   const { status, stdout } = spawnSync(process.execPath, all, { cwd: directory });
   return `${status} ${stdout}`;
 }

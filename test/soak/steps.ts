@@ -26,8 +26,6 @@ const worlds = { steps: { full: 20, small: 4 }, each: 500 };
 /** Lower seeds are for the CI and for runs by hand. */
 const firstSeedMin = 10_000_000;
 
-const node = 'node --import tsx';
-
 function lastLine(pattern: RegExp): (output: string) => string | undefined {
   return (output) => output.split('\n').findLast((line) => pattern.test(line));
 }
@@ -124,12 +122,12 @@ export function stepsOf(commit: string, size: Size = 'full'): readonly Step[] {
     { name: 'lab-steady', command: `make lab SCENARIO=steady SECONDS=${steadySeconds}` },
     ...['etcd', 'zookeeper'].map((system) => ({
       name: `like-${system}`,
-      command: `COUNT=${comparedCalls} ${node} test/integration/${system}/reference.long.test.ts`,
+      command: `COUNT=${comparedCalls} node test/integration/${system}/reference.long.test.ts`,
       counts: ofOneFile,
     })),
     { name: 'packages', command: 'make check-package release' },
     { name: 'executable', command: 'make executable && dist/executable/quorate --version' },
-    { name: 'chart', command: `${node} test/integration/deploy/kubernetes.ts` },
+    { name: 'chart', command: `node test/integration/deploy/kubernetes.ts` },
     { name: 'kubernetes', command: 'make bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1' },
     containerStep('containers', 'compose', ['podman']),
     containerStep('pods', 'pods', ['podman', 'kubelet']),

@@ -20,7 +20,7 @@ export function bundledScript(module: URL): string {
       entryPoints: [path],
       bundle: true,
       platform: 'node',
-      target: 'node20.17',
+      target: 'node26',
       write: false,
     }).outputFiles[0]?.text;
   if (text === undefined) throw new Error(`${path} cannot be bundled`);

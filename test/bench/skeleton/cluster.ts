@@ -20,12 +20,11 @@ import { connectSkeleton } from './client.ts';
 
 const program = fileURLToPath(new URL('./server.ts', import.meta.url));
 /** In full: the servers run in directories of their own, from where its name leads nowhere. */
-const typescript = import.meta.resolve('tsx');
 
 function serverOf(directory: string, port: number, followers: readonly string[]): ClusterServer {
   fs.mkdirSync(directory, { recursive: true });
   const args = [program, `${port}`, directory, ...followers];
-  const running = new PeerProgram(directory, [process.execPath, '--import', typescript, ...args]);
+  const running = new PeerProgram(directory, [process.execPath, ...args]);
   return {
     address: `127.0.0.1:${port}`,
     get pid() {

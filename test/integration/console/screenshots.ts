@@ -3,7 +3,7 @@
  * has just been killed. With a directory as its argument it takes every view there instead, in both
  * themes and on a phone, with long names and many keys, for those who change the design.
  *
- * Usage: make build && node --import tsx test/integration/console/screenshots.ts [FOLDER]
+ * Usage: make build && node test/integration/console/screenshots.ts [FOLDER]
  */
 
 import { join } from 'node:path';

@@ -3,7 +3,7 @@
  * answers the scripts of the pods with the rights that the chart gives them. It needs helm,
  * kubectl, kube-apiserver and etcd, and runs no container.
  *
- * Usage: node --import tsx test/integration/deploy/kubernetes.ts
+ * Usage: node test/integration/deploy/kubernetes.ts
  */
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';

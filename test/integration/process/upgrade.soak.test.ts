@@ -7,6 +7,7 @@
 
 // Left to the soak, because it builds the older version. Run it after a change of a format.
 // time limit: 900 s
+// needs the registry: it builds the older version
 
 import * as fs from 'node:fs';
 import { join } from 'node:path';

@@ -44,7 +44,7 @@ function program(name: string, body: string) {
     const place = (name) => ({ listen: '127.0.0.1:0', mdns: false, segmentBytesMax: 4 << 20,
       data: ${JSON.stringify(directory)} + '/' + name });`;
   fs.writeFileSync(file, head + body);
-  return promisify(execFile)(process.execPath, ['--import', 'tsx', file], { timeout: 90_000 });
+  return promisify(execFile)(process.execPath, [file], { timeout: 90_000 });
 }
 
 test('servers without an id form one cluster, and keep their names', async () => {

@@ -35,7 +35,7 @@ async function texts(client: Client, consistency: Consistency): Promise<readonly
 
 /** Runs a program of these lines; gives its exit code and what it printed. */
 async function script(...lines: readonly string[]): Promise<readonly [number | null, string]> {
-  const words = ['--import', 'tsx', '--input-type=module', '-e', lines.join('\n')];
+  const words = ['--input-type=module', '-e', lines.join('\n')];
   const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] });
   let out = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => {

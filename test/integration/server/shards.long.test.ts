@@ -83,7 +83,7 @@ test('the shards of a killed process move, and the metrics count them', async ()
     const { connect } = await import('./src/client/connect.ts');
     const client = await connect({ targets: ['${server.addresses[0]}'], timeoutMillis: 60000 });
     client.shards('rooms', { count: 4, value: 'k', ttlMillis: 3000 }, () => {});`;
-  const flags = ['--import', 'tsx', '--input-type=module', '--eval', program];
+  const flags = ['--input-type=module', '--eval', program];
   const child = spawn(process.execPath, flags, { stdio: 'inherit' });
   const rooms = client.shards('rooms', { count: 4, value: 'a' }, () => {});
   try {

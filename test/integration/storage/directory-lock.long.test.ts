@@ -50,7 +50,7 @@ async function start(
   around: readonly string[] = [],
 ): Promise<{ child: ChildProcess; said: string }> {
   const holder = new URL('lock-holder.ts', import.meta.url).pathname;
-  const [program, ...args] = [...around, process.execPath, '--import', 'tsx', holder, directory];
+  const [program, ...args] = [...around, process.execPath, holder, directory];
   const child = spawn(program as string, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   children.push(child);
   return { child, said: await line(child) };

@@ -32,10 +32,8 @@ diskContract(() => ({ disk: new NodeDisk(), root: makeRoot() }));
 
 test('while too many files are open, what is to be opened waits, and nothing fails', () => {
   const script = new URL('few-files.ts', import.meta.url).pathname;
-  const line = 'ulimit -n 100 && exec "$0" --import tsx "$1" "$2"';
-  // tsx writes its cache in another thread, which would close a file after all were taken.
-  const env = { ...process.env, TSX_DISABLE_CACHE: '1' };
-  const ran = spawnSync('sh', ['-c', line, process.execPath, script, makeRoot()], { env });
+  const line = 'ulimit -n 100 && exec "$0" "$1" "$2"';
+  const ran = spawnSync('sh', ['-c', line, process.execPath, script, makeRoot()]);
   const reported = 'out of files, 1, 2, 3, 4, 5, 6, synced\n';
   assert.is(String(ran.stdout), reported, String(ran.stderr));
 });

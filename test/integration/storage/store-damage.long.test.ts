@@ -28,7 +28,7 @@ import {
 } from '../../support/storage/store-fixture.ts';
 
 function script(name: string): string[] {
-  return ['--import', 'tsx', new URL(name, import.meta.url).pathname];
+  return [new URL(name, import.meta.url).pathname];
 }
 
 test('a kill leaves whole batches, and loses none that was done', async () => {

@@ -124,12 +124,7 @@ soakWith(linux, tool('prlimit', 'system'))('a failed write leaves no half line i
     execFileSync('prlimit', ['--pid', String(process.pid), '--fsize=8192']);
     console.error((await tryWrite(store, numbered('a', 100, 1000))).code);
     await close(store);`;
-  const { stderr } = spawnSync(process.execPath, [
-    '--import',
-    'tsx',
-    '-e',
-    `(async () => {${program}})()`,
-  ]);
+  const { stderr } = spawnSync(process.execPath, ['-e', `(async () => {${program}})()`]);
   assert.match(String(stderr), /^Write error: .*\nEFBIG\n$/);
 });
 

@@ -76,7 +76,7 @@ interface Child {
 
 async function startChild(): Promise<Child> {
   const script = fileURLToPath(new URL('./transport-child.ts', import.meta.url));
-  const child = spawn(process.execPath, ['--import', 'tsx', script], {
+  const child = spawn(process.execPath, [script], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   const reader = createInterface({ input: child.stdout as NodeJS.ReadableStream });

@@ -33,7 +33,7 @@ interface Child {
 
 async function startChild(...options: string[]): Promise<Child> {
   const script = fileURLToPath(new URL('./transport-child.ts', import.meta.url));
-  const child = spawn(process.execPath, ['--import', 'tsx', script, ...options], {
+  const child = spawn(process.execPath, [script, ...options], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   const lines: string[] = [];
@@ -165,13 +165,12 @@ test('mDNS off: its code is not loaded; a client loads no libp2p before a dial',
   for (const [file, absent] of rows) {
     const source = fileURLToPath(new URL(`../../../src/${file}`, import.meta.url));
     // The loader of the child lists what is imported.
-    const hook = `export async function resolve(name, context, next) {
-      const found = await next(name, context); console.log(found.url); return found; }`;
-    const main = `import { register } from 'node:module';
-      register('data:text/javascript,' + encodeURIComponent(${JSON.stringify(hook)}));
+    const main = `import { registerHooks } from 'node:module';
+      registerHooks({ resolve(name, context, next) {
+        const found = next(name, context); console.log(found.url); return found; } });
       await import(${JSON.stringify(source)});`;
     const { stdout } = await new Promise<{ stdout: string }>((resolve, reject) => {
-      const options = ['--import', 'tsx', '--input-type=module', '-e', main];
+      const options = ['--input-type=module', '-e', main];
       execFile(process.execPath, options, { timeout: 15_000 }, (error, out) =>
         error === null ? resolve({ stdout: out }) : reject(error),
       );

@@ -87,9 +87,8 @@ export class Clients {
     await outputOf([go, 'build', '-o', etcd, beside('etcd-client/main.go')], {
       env: goEnvironment,
     });
-    const node = [process.execPath, '--import', import.meta.resolve('tsx')];
     const commands = {
-      library: [...node, beside('library-client.ts')],
+      library: [process.execPath, beside('library-client.ts')],
       etcd: [etcd],
       zookeeper: [String(findPython('kazoo')), beside('kazoo_client.py')],
     };

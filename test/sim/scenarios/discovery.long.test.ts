@@ -2,7 +2,7 @@
  * Servers that are started without PEERS and EXPECT, on a simulated network that loses a fifth of
  * all mDNS datagrams: which clusters come about, and what their servers report.
  *
- *   SEEDS=2000 node --import tsx test/sim/scenarios/discovery.long.test.ts
+ *   SEEDS=2000 node test/sim/scenarios/discovery.long.test.ts
  */
 // time limit: 600 s
 

@@ -5,7 +5,7 @@
  * What must hold: a server that has acknowledged a write keeps it. A server that was admitted stays
  * a member of that cluster. If nobody writes, all servers end in one cluster.
  *
- *   SEEDS=2000 node --import tsx test/sim/scenarios/giving-up.long.test.ts
+ *   SEEDS=2000 node test/sim/scenarios/giving-up.long.test.ts
  */
 // time limit: 600 s
 

@@ -4,7 +4,7 @@
  * notice a membership change or a death grows at most with the logarithm of the servers.
  *
  * It prints the rows of the table in test/bench/capacity.md:
- *   MANY_SERVERS=5,25,50,100,205 node --import tsx test/sim/scenarios/many-servers.long.test.ts
+ *   MANY_SERVERS=5,25,50,100,205 node test/sim/scenarios/many-servers.long.test.ts
  */
 // time limit: 1800 s
 

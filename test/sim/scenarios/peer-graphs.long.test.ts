@@ -6,7 +6,7 @@
  * created alone, unless that cluster was used already or it has LEADER. No acknowledged write is
  * given up. Servers create a cluster together only if all make the same set with their PEERS.
  *
- *   SEEDS=500 node --import tsx test/sim/scenarios/peer-graphs.long.test.ts
+ *   SEEDS=500 node test/sim/scenarios/peer-graphs.long.test.ts
  */
 // time limit: 600 s
 

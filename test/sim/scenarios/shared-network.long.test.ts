@@ -2,7 +2,7 @@
  * People on one network who enter the README's commands each get their own cluster, and keep it
  * after losing disks.
  *
- *   NETWORKS=200 node --import tsx test/sim/scenarios/shared-network.long.test.ts
+ *   NETWORKS=200 node test/sim/scenarios/shared-network.long.test.ts
  */
 // time limit: 600 s
 

@@ -66,7 +66,7 @@ test('no form of the log has a control character', () => {
     const logOf = (format) => createLogger({ level: 'info', name: 'a', format });
     const logs = ['json', 'text'].map(logOf);
     for (const log of [...logs, stderrLog('a', 'info')]) log.warn({ text }, text);`;
-  const words = ['--import', 'tsx', '--input-type=module', '-e', script];
+  const words = ['--input-type=module', '-e', script];
   const { stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
   const lines = stderr.trimEnd().split('\n');
   assert.is(lines.length, 3, stderr);

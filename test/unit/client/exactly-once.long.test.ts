@@ -2,7 +2,7 @@
  * Exactly once, by number: REQUESTS writes (10,000) of which 30 % of the replies are lost, so that
  * each is asked again, through another server, until one is heard. Each is done once, whatever that
  * takes, and every answer to it is the first one. In virtual time, with the real client, front and
- * machine: a million take minutes. `REQUESTS=1000000 node --import tsx` with this file.
+ * machine: a million take minutes. run this file with `REQUESTS=1000000`.
  */
 
 // time limit: 900 s

@@ -1,6 +1,6 @@
 /**
  * Random runs of the core under faults: the first guard; the full simulator runs the real replica.
- * A failure names its seed: `SEED=n node --import tsx test/unit/raft/random.test.ts` runs it alone.
+ * A failure names its seed: `SEED=n node test/unit/raft/random.test.ts` runs it alone.
  */
 
 import { test } from 'uvu';

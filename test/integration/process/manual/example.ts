@@ -3,8 +3,6 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { transformSync } from 'esbuild';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { findPython } from '../../../requirements.ts';
@@ -47,16 +45,6 @@ export async function withoutLeader<T>(
   return result;
 }
 
-/** Runs the first program as the page of the examples says. The others are compiled here, because
- * tsx needs half a second for each of their many processes. */
-function nodeArguments(file: string): readonly string[] {
-  const path = `docs/examples/${file}`;
-  if (file.endsWith('.mjs')) return [path];
-  if (file === 'job-queue.ts') return ['--import', 'tsx', path];
-  const { code } = transformSync(readFileSync(path, 'utf8'), { loader: 'ts' });
-  return ['--input-type=module', '--eval', code, path];
-}
-
 /** An example at work, and what it prints. */
 export class Example {
   readonly process: ChildProcess;
@@ -67,11 +55,14 @@ export class Example {
   constructor(file: string, ...words: readonly string[]) {
     const targets = servers.all.map(({ address }) => address).join(',');
     const isPython = file.endsWith('.py');
-    const start = isPython ? [`docs/examples/${file}`] : nodeArguments(file);
-    this.process = spawn(isPython ? python : process.execPath, [...start, ...words], {
-      env: { ...process.env, QUORATE_TARGETS: targets },
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
+    this.process = spawn(
+      isPython ? python : process.execPath,
+      [`docs/examples/${file}`, ...words],
+      {
+        env: { ...process.env, QUORATE_TARGETS: targets },
+        stdio: ['ignore', 'pipe', 'inherit'],
+      },
+    );
     programs.add(this.process);
     this.process.stdout?.setEncoding('utf8').on('data', (text: string) => {
       this.out += text;

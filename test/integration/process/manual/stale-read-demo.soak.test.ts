@@ -14,7 +14,7 @@ import * as assert from 'uvu/assert';
 const millisMax = 120_000;
 
 test('a round ends with exit code 0, and shows what a paused leader answers', async () => {
-  const child = spawn(process.execPath, ['--import', 'tsx', 'test/demo/stale-read-demo.ts'], {
+  const child = spawn(process.execPath, ['test/demo/stale-read-demo.ts'], {
     env: { ...process.env, ROUNDS: '1', NO_COLOR: '1' },
     stdio: ['ignore', 'pipe', 'inherit'],
     timeout: millisMax,

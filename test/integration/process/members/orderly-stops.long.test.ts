@@ -4,6 +4,7 @@
  */
 
 // time limit: 480 s
+// needs the registry: it builds the older version
 
 import * as path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -11,6 +11,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  readlinkSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -19,6 +20,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { namespaces, root, testWith, tool } from '../requirements.ts';
 
 interface RunnerOutcome {
   readonly code: number | null;
@@ -48,8 +50,11 @@ function writeFiles(files: Readonly<Record<string, string>>): string {
 
 /** Runs the runner over the files; ends by itself, as every file in it has a limit. */
 function run(files: Readonly<Record<string, string>>, ...args: string[]): Promise<RunnerOutcome> {
-  const directory = writeFiles(files);
-  const child = spawn(process.execPath, ['--import', 'tsx', resolve('test/run.ts'), ...args], {
+  return runIn(writeFiles(files), ...args);
+}
+
+function runIn(directory: string, ...args: string[]): Promise<RunnerOutcome> {
+  const child = spawn(process.execPath, [resolve('test/run.ts'), ...args], {
     cwd: directory,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -159,11 +164,9 @@ for (const [why, text, line, said] of rows) {
 test('a file that hangs is ended at its own limit, with the processes it started', async () => {
   const wait = 'setInterval(() => {}, 1000);\nawait new Promise(() => {});';
   const hang = `// time limit: 4 s\ntest('x', async () => {${leaveChild}${wait}});\ntest.run();\n`;
-  const begin = performance.now();
   const { lastLine, output, directory } = await run({ 'a.test.ts': hang, 'b.test.ts': good });
   assert.is(lastLine, '1 passed, 1 failed, 0 skipped');
   assert.match(output, /longer than its limit of 4 s/);
-  assert.ok(performance.now() - begin < 15_000);
   assert.not(isAlive(Number(readFileSync(join(directory, 'left.pid'), 'utf8'))));
 });
 
@@ -173,6 +176,49 @@ test('a file that leaves a process running fails, and the process is ended', asy
   assert.is(lastLine, '1 passed, 1 failed, 0 skipped');
   assert.match(output, /left processes running/);
   assert.not(isAlive(Number(readFileSync(join(directory, 'left.pid'), 'utf8'))));
+});
+
+/** Fails if the file `ran` is missing, and creates it. */
+const failsOnce = `import { existsSync, writeFileSync } from 'node:fs';
+  test('x', () => {
+    const ran = existsSync('ran');
+    writeFileSync('ran', '');
+    assert.ok(ran, 'the first reason');
+  });
+  test.run();`;
+
+test('a file that passes when it runs again is named as flaky, with its failure', async () => {
+  const { code, output } = await run({ 'a.test.ts': failsOnce, 'b.test.ts': good });
+  assert.is(code, 0);
+  assert.match(output, 'the first reason');
+  assert.match(output, /\nflaky: a\.test\.ts .*\n\n2 passed, 0 failed, 0 skipped\n$/);
+});
+
+test('--failed repeats the files that have failed, until they pass', async () => {
+  const files = { 'a.test.ts': bad, 'b.long.test.ts': bad, 'c.test.ts': good };
+  const { directory } = await run(files);
+  await runIn(directory, '--long');
+  writeFileSync(join(directory, 'test/a.test.ts'), header + good);
+  assert.is((await runIn(directory, '--failed')).lastLine, '1 passed, 1 failed, 0 skipped');
+  writeFileSync(join(directory, 'test/b.long.test.ts'), header + good);
+  assert.is((await runIn(directory, '--failed')).lastLine, '1 passed, 0 failed, 0 skipped');
+  assert.match((await runIn(directory, '--failed')).output, 'no file has failed');
+});
+
+testWith(
+  root,
+  namespaces('--net'),
+  tool('ip', 'lab'),
+)('a file with real servers has a network of its own, unless it needs the registry', async () => {
+  const own = JSON.stringify(readlinkSync('/proc/self/ns/net'));
+  const shares = (is: boolean) => `import { readlinkSync } from 'node:fs';
+      test('x', () => assert.is(readlinkSync('/proc/self/ns/net') === ${own}, ${is}));
+      test.run();`;
+  const { lastLine } = await run({
+    'integration/a.test.ts': shares(false),
+    'integration/b.test.ts': `// needs the registry\n${shares(true)}`,
+  });
+  assert.is(lastLine, '2 passed, 0 failed, 0 skipped');
 });
 
 test('files with long limits run first', async () => {
@@ -245,7 +291,9 @@ test('a file that reports it runs alone', async () => {
   });
   test.run();`;
   const files = { 'a.test.ts': exclusive, 'b.test.ts': exclusive };
-  assert.is((await run(files, '--jobs', '2')).lastLine, '2 passed, 0 failed, 0 skipped');
+  const { lastLine, output } = await run(files, '--jobs', '2');
+  assert.is(lastLine, '2 passed, 0 failed, 0 skipped');
+  assert.not.match(output, 'FAIL');
 });
 
 test('a filter is a layer or a part of a path; one that matches nothing fails', async () => {

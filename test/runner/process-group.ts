@@ -1,0 +1,52 @@
+/**
+ * Each test file runs in a process group of its own. This finds and ends what is left of a group.
+ */
+
+import type { ChildProcess } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+
+/** How long a file's own children may take to go once it has ended, before they count as left. */
+export const leftoverGraceMillis = 1000;
+
+/** Sends a signal to all that is left of a child's process group; false when nothing is. */
+export function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+  if (child.pid === undefined) return false;
+  try {
+    return process.kill(-child.pid, signal);
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Whether anything of a group still runs. Where nobody collects orphans (a container without an
+ * init), dead ones stay in the group as zombies: they do not count.
+ */
+function groupRuns(child: ChildProcess): boolean {
+  if (!signalGroup(child, 0)) return false;
+  if (process.platform !== 'linux') return true;
+  return readdirSync('/proc').some((pid) => {
+    if (!/^\d+$/.test(pid)) return false;
+    try {
+      const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+      // The command's name, in brackets, may hold anything; state, parent and group follow it.
+      const [state, , group] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+      return Number(group) === child.pid && state !== 'Z' && state !== 'X';
+    } catch {
+      return false; // It ended while we looked.
+    }
+  });
+}
+
+/** Waits for the group to empty; kills what is left. True when something had to be killed. */
+export async function clearGroup(child: ChildProcess): Promise<boolean> {
+  const end = performance.now() + leftoverGraceMillis;
+  while (groupRuns(child)) {
+    if (performance.now() > end) {
+      signalGroup(child, 'SIGKILL');
+      return true;
+    }
+    await new Promise((wake) => setTimeout(wake, 20));
+  }
+  return false;
+}

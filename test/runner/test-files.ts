@@ -1,0 +1,73 @@
+/**
+ * Finds the test files of a run, and reads from their names and heads how each must be run.
+ */
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, resolve, sep } from 'node:path';
+import { isSoak } from '../soak.ts';
+
+/** The folders whose tests start servers or use sockets, and so depend on real time. */
+const realTimeFolders = /^(?:integration|lab|fuzz|samples|bench|unit\/transport)\//;
+
+/** A test file. */
+export interface TestFile {
+  readonly path: string;
+  /** The path below the root, with slashes. */
+  readonly name: string;
+  readonly limitSeconds: number;
+  /** A busy machine can fail the file, so only few of its kind run at once. */
+  readonly hasRealTime: boolean;
+  /** The file fills the machine, so it runs while no other does. */
+  readonly isAlone: boolean;
+  /** The file downloads packages, which it could not do in a network namespace. */
+  readonly needsRegistry: boolean;
+  readonly isLong: boolean;
+  readonly isSoakOnly: boolean;
+  /** Why the file fails without being run, or null. */
+  readonly fault: string | null;
+}
+
+/** Which files run. */
+export interface Choice {
+  readonly root: string;
+  /** For a file that states no limit. */
+  readonly limitSeconds: number;
+  readonly long: boolean;
+  readonly filters: readonly string[];
+  readonly except: string | null;
+}
+
+function describe(name: string, choice: Choice): TestFile {
+  const path = resolve(choice.root, name);
+  const text = readFileSync(path, 'utf8');
+  const stated = /^\/\/ time limit: (\d+) s$/m.exec(text);
+  const isSoakOnly = name.endsWith('.soak.test.ts');
+  return {
+    path,
+    name,
+    limitSeconds: stated === null ? choice.limitSeconds : Number(stated[1]),
+    hasRealTime: realTimeFolders.test(name),
+    isAlone: /^\/\/ runs alone\b/m.test(text),
+    needsRegistry: /^\/\/ needs the registry\b/m.test(text),
+    isLong: isSoakOnly || name.endsWith('.long.test.ts'),
+    isSoakOnly,
+    fault: /^\s*[\w.]+\.run\(\);?\s*$/m.test(text) ? null : 'has no `.run()`: uvu runs none of it',
+  };
+}
+
+/** The files to run. Those with long limits come first, so that none of them runs last, alone. */
+export function findFiles(choice: Choice): readonly TestFile[] {
+  const { filters } = choice;
+  const isWanted = ({ name, isLong, isSoakOnly }: TestFile): boolean => {
+    if (choice.long && !isLong) return false;
+    if (choice.except !== null && name.includes(choice.except)) return false;
+    const found = filters.filter((filter) => name.includes(filter));
+    if (isSoakOnly && !isSoak) return found.some((filter) => !`${dirname(name)}/`.includes(filter));
+    return filters.length === 0 ? isLong === choice.long : found.length > 0;
+  };
+  return readdirSync(choice.root, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.test.ts') && !name.split(sep).includes('node_modules'))
+    .map((name) => describe(name.replaceAll(sep, '/'), choice))
+    .filter(isWanted)
+    .sort((a, b) => b.limitSeconds - a.limitSeconds || (a.name < b.name ? -1 : 1));
+}
