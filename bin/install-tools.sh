@@ -7,7 +7,7 @@ usage() {
   cat <<'END'
 Usage: bin/install-tools.sh GROUP ...
 
-  tests        all that `make test-long` needs, which is these groups:
+  tests        all that `make test-long` and .ci/run need, which is these groups:
     etcd         etcd, etcdctl and etcdutl, in an old and a new version
     zookeeper    ZooKeeper, Java, and the client kazoo
     grpc         gRPC for Python and Go
@@ -20,7 +20,6 @@ Usage: bin/install-tools.sh GROUP ...
     lab          ip, tc, nsenter, iptables, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
     system       openssl, curl, script, unshare, lsof, perl, python3, systemd-analyze and libfaketime
-  ci           the few of these that .ci/run needs
   outside      etcd's client for Go and kazoo, for `make lab SCENARIO=outside`
   bench        etcd with its benchmark, ZooKeeper, Serf, Redis, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
@@ -208,10 +207,6 @@ install_groups() {
   for group; do
     case $group in
     tests) install_groups etcd zookeeper grpc minio chromium firefox prometheus helm actionlint lab shells system ;;
-    ci)
-      install_groups etcd actionlint lab
-      packages python3-kazoo python3-pure-sasl openssl bsdutils curl
-      ;;
     etcd)
       packages etcd-server etcd-client
       once "$cache/etcd" unpack_etcd
