@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../../requirements.ts';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '636dbe0aa027ea1d20d6eecf9f01e2c8c1a22235';
+const pinnedCommit = '6ae949ba792bb4ca1c4455eb6f9c9333718909a3';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
