@@ -157,9 +157,7 @@ async function settle(client: Client, count: number): Promise<void> {
     found = members.map((one) => `${one.name} ${one.drained ? 'drained' : one.role} ${one.health}`);
     return `${found.toSorted()}` === `${expected}`;
   };
-  await eventually(`${count} servers vote`, isSettled, 120_000).catch((error: Error) => {
-    throw new Error(`${error.message}; the members are ${found.join(', ')}`);
-  });
+  await eventually(() => `${count} servers vote (${found.join(', ')})`, isSettled, 120_000);
   const crashed = (await pods()).find(({ status }) => status.containerStatuses[0].restartCount > 0);
   if (crashed !== undefined) throw new Error(`the container of ${crashed.metadata.name} restarted`);
 }

@@ -6,6 +6,7 @@
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
 import { sample } from '../soak.ts';
+import { messageOf } from '../support/caught-errors.ts';
 import { inLab } from './lab.ts';
 import { assertRecords } from './lab-records.ts';
 import { labRequirements } from './lab-requirements.ts';
@@ -36,7 +37,7 @@ test(
     const alone = { to: [lonely], from: lonely.host, millis: 3000 };
     // The reason depends on whether the server had stepped down when the client connected.
     const why = /^nothing was written .*(1 of 3 voters reachable|the leader did not answer)/;
-    await fails(lab.append('a minority', alone), why);
+    assert.match(await messageOf(lab.append('a minority', alone)), why);
     await network.heal();
     await lab.untilVoters(3);
 
@@ -72,15 +73,5 @@ test(
     ]);
   }),
 );
-
-/** Asserts that a request is rejected for one of these reasons. */
-async function fails(work: Promise<unknown>, why: RegExp): Promise<void> {
-  const failure = await work.then(
-    () => null,
-    (error: Error) => error,
-  );
-  assert.ok(failure !== null, 'it should have been rejected');
-  assert.match(failure.message, why, failure.message);
-}
 
 test.run();

@@ -69,8 +69,8 @@ class Fleet {
     }
   }
 
-  untilBalanced(among: readonly FleetMember[]): Promise<void> {
-    return eventually('each shard has an owner', () => areBalanced(among, 'rooms', shards.count));
+  async untilBalanced(among: readonly FleetMember[]): Promise<void> {
+    await eventually('each shard has an owner', () => areBalanced(among, 'rooms', shards.count));
   }
 
   async untilWhole(): Promise<void> {

@@ -12,7 +12,7 @@ import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.ts';
 import { testWith, tool } from '../requirements.ts';
 import { quorate } from '../support/process/commands.ts';
-import { type ServerProcess, Servers } from '../support/process/servers.ts';
+import { type ServerProcess, withServers } from '../support/process/servers.ts';
 import { samplesNamed } from './releases.ts';
 
 const test = testWith(tool('tar', 'system'));
@@ -48,15 +48,10 @@ async function assertFilled(client: Client, { address }: ServerProcess, place: s
   assert.match(await succeed('user', 'list', '-t', address), place);
 }
 
-async function withServers(work: (servers: Servers) => Promise<void>): Promise<void> {
-  const servers = new Servers();
-  await work(servers).finally(() => servers.stopAll());
-}
-
 for (const path of samplesNamed(archive)) {
   for (const source of ['sample', 'backup', 'backups']) {
     test(`reads "${source}" in ${path}`, () =>
-      withServers(async (servers) => {
+      withServers([], async (servers) => {
         const { directory } = servers;
         execFileSync('tar', ['-xzf', path, '-C', directory, '--no-same-owner', source]);
         const server = await servers.place('sample');

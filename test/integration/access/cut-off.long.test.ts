@@ -11,6 +11,7 @@ import { type Client, connect } from '../../../src/client/connect.ts';
 import { rangeOfNames } from '../../../src/state/commands/permission-names.ts';
 import { password, Stage, secret } from '../../support/access/stage.ts';
 import { AuthClient, methods } from '../../support/etcd/auth-client.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
@@ -53,7 +54,9 @@ async function answersTo(address: string, user: string, token: string) {
 }
 
 async function untilLeaderless(operator: Client, millis: number): Promise<void> {
-  while (((await operator.status()).self.leaderless?.millis ?? 0) < millis) await pause(100);
+  await eventually(`${millis} ms without a leader`, async () => {
+    return ((await operator.status()).self.leaderless?.millis ?? 0) >= millis;
+  });
 }
 
 test('after ten seconds without a leader only root gets data, and clients survive that', () =>

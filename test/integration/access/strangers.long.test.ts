@@ -17,10 +17,10 @@ import {
   sendWord,
 } from '../../support/access/doors.ts';
 import { password, Stage, secret } from '../../support/access/stage.ts';
+import { rejectionOf } from '../../support/caught-errors.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
-import { rejection } from '../../support/transport/contract-world.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 const nobody = { localAccounts: ['none'] };
@@ -89,7 +89,7 @@ test('a stranger gets in with a login, and gets no data and no status before it'
     const status = connect({ targets: [address] }).then((client) =>
       client.status().finally(() => client.close()),
     );
-    assert.match((await rejection(status)).message, /log in/);
+    assert.match((await rejectionOf(status)).message, /log in/);
     const zk = await ZkClient.connect(address);
     await zk.call({ op: 'auth', scheme: 'digest', data: `root:${login.password}` });
     assert.is((await zk.call({ op: 'exists', path: '/', watch: false })).error, 0);

@@ -26,10 +26,11 @@ import {
   preface,
   u32,
 } from '../../support/api/http2-frames.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { within } from '../../support/process/servers.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
-import { streamFront, until } from './stream-front.ts';
+import { streamFront } from './stream-front.ts';
 
 /** Runs a test with a client that has offered both versions of HTTP. */
 function withSession(run: (session: ClientHttp2Session) => Promise<void>): Promise<void> {
@@ -155,7 +156,7 @@ test('a client that does not read for a while keeps its connection', () =>
     socket.write(Buffer.concat(requests.flat()));
     await setTimeout(5500);
     socket.resume();
-    await until('an end', () => socket.destroyed || socket.bytesRead > 20 * 900_000);
+    await eventually('an end', () => socket.destroyed || socket.bytesRead > 20 * 900_000, 20_000);
     assert.not(socket.destroyed);
     socket.destroy();
   }));
@@ -177,7 +178,7 @@ test('a paused call stops its client at its window, which is counted, and goes o
     for (let n = 0; n < 50; n++) stream.write(Buffer.from([0, ...u32(message.length), ...message]));
     const trailers = once(stream.end().resume(), 'trailers');
     // This fails if Node no longer passes what it reads to `push`. See `BodyStream.setPaused`.
-    await until('the window is counted', () => memory.usage().used >= 60_000);
+    await eventually('the window is counted', () => memory.usage().used >= 60_000, 20_000);
     await setTimeout(200);
     assert.ok(call.isReceiving && seen.bytes === 0 && memory.usage().used < 400_000);
     call.setPaused(false);
@@ -199,10 +200,10 @@ test('5,000 cancelled calls are no flood, and cause GOAWAY only before Node 22.1
     // if too many of them arrived for calls that it has cancelled.
     await within(60_000, 'the calls', Promise.all(others.map((one) => once(one, 'data'))));
     for (const one of others) one.destroy();
-    await until('their memory is free', () => memory.usage().used < 10_000);
+    await eventually('their memory is free', () => memory.usage().used < 10_000, 20_000);
     const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
     if (major < 22 || (major === 22 && minor < 10)) {
-      await until('GOAWAY', () => codes.length > 0);
+      await eventually('GOAWAY', () => codes.length > 0, 20_000);
       assert.equal([codes, seen.isFlood], [[constants.NGHTTP2_INTERNAL_ERROR], false]);
     } else {
       const [trailers] = await within(20_000, 'the end', once(stream.end().resume(), 'trailers'));
@@ -231,9 +232,9 @@ test('a reset without an error ends a call whose response is blocked', async () 
   const { front, memory, stream, call } = await streamCall();
   try {
     call.send({ value: new Uint8Array(1_000_000) });
-    await until('the window is full', () => stream.readableLength > 60_000);
+    await eventually('the window is full', () => stream.readableLength > 60_000, 20_000);
     stream.destroy();
-    await until('its memory is free', () => memory.usage().used === 0);
+    await eventually('its memory is free', () => memory.usage().used === 0, 20_000);
   } finally {
     front.leave();
   }
@@ -245,13 +246,13 @@ test('writes stay counted while they are blocked, and the status follows them', 
     const [message, idleBytes] = [{ value: randomBytes(10_000) }, memory.usage().used];
     const sendAlone = async (): Promise<void> => {
       call.send(message);
-      await until('the message has left', () => call.queuedBytes === 0);
+      await eventually('the message has left', () => call.queuedBytes === 0, 20_000);
     };
     for (let n = 0; n < 5; n++) await sendAlone();
     // The client has read nothing, so its window ends in this message.
     const last = { value: randomBytes(100_000) };
     call.send(last);
-    await until('the window is full', () => stream.readableLength > 60_000);
+    await eventually('the window is full', () => stream.readableLength > 60_000, 20_000);
     assert.ok(call.queuedBytes > 100_000 && memory.usage().used > idleBytes + 50_000);
     call.end();
     const trailers = once(stream, 'trailers');

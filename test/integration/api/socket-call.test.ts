@@ -12,8 +12,9 @@ import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import { statusIn } from '../../../src/proto/grpc/batch-headers.ts';
 import { MessageSplitter, prefixOf } from '../../../src/proto/grpc/message-splitter.ts';
 import { encode, type Writable } from '../../../src/proto/protobuf.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { within } from '../../support/process/servers.ts';
-import { streamFront, until } from './stream-front.ts';
+import { streamFront } from './stream-front.ts';
 
 function framed(put: Writable<PutRequest>): Buffer {
   const message = encode(PutRequest, put);
@@ -35,22 +36,22 @@ test('a paused call stops its client, counts what has arrived, and goes on', asy
   const [count, message] = [500, framed({ value: new Uint8Array(100_000) })];
   call.setPaused(true);
   for (let n = 0; n < count; n++) socket.write(message);
-  await until('the first bytes are counted', () => used() >= 16_000);
+  await eventually('the first bytes are counted', () => used() >= 16_000, 20_000);
   // A server that went on reading would have all of it after so many turns.
   for (let turn = 0; turn < 2000; turn++) await new Promise(setImmediate);
   assert.ok(seen.bytes === 0 && used() < 400_000 && socket.writableLength > 0);
   call.setPaused(false);
-  await until('all has arrived', () => seen.bytes === count * 100_000);
+  await eventually('all has arrived', () => seen.bytes === count * 100_000, 20_000);
 });
 
 test('what a client does not read is counted until it leaves', async () => {
   using stage = await socketCall();
   const { socket, seen, used, call } = stage;
   call.send({ value: new Uint8Array(50_000_000) });
-  await until('the first pieces have left', () => call.queuedBytes < 50_000_000);
+  await eventually('the first pieces have left', () => call.queuedBytes < 50_000_000, 20_000);
   assert.ok(used() > 20_000_000);
   socket.destroy();
-  await until('the memory is free', () => used() === 0);
+  await eventually('the memory is free', () => used() === 0, 20_000);
   assert.is(seen.cancels, 1);
 });
 
@@ -59,7 +60,7 @@ test('a client that ends its side cancels the call, after its last message', asy
   const { socket, seen, used } = stage;
   socket.end(framed({ value: new Uint8Array(7) })).resume();
   await within(5000, 'the end', once(socket, 'close'));
-  await until('the call is cancelled', () => seen.cancels === 1);
+  await eventually('the call is cancelled', () => seen.cancels === 1, 20_000);
   assert.equal([seen.bytes, used()], [7, 0]);
 });
 
@@ -73,14 +74,14 @@ test('a server that leaves sends what was queued, and then closes', async () => 
     messages.map(({ length }) => length),
     [0, 500_004],
   );
-  await until('the memory is free', () => used() === 0);
+  await eventually('the memory is free', () => used() === 0, 20_000);
 });
 
 test('it also closes if the client reads nothing', async () => {
   using stage = await socketCall();
   stage.call.send({ value: new Uint8Array(50_000_000) });
   stage.front.leave();
-  await until('the memory is free', () => stage.used() === 0);
+  await eventually('the memory is free', () => stage.used() === 0, 20_000);
 });
 
 test('an error in our code ends only the connection', async () => {
@@ -88,7 +89,7 @@ test('an error in our code ends only the connection', async () => {
   const { socket, used } = stage;
   socket.resume().write(framed({ key: Uint8Array.of(1) }));
   await within(5000, 'the end', once(socket, 'close'));
-  await until('the memory is free', () => used() === 0);
+  await eventually('the memory is free', () => used() === 0, 20_000);
 });
 
 test('a client that is not served gets the status, and the method is not called', async () => {

@@ -5,7 +5,6 @@
 
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
-import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls, createServer as listenTls } from 'node:tls';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
@@ -17,13 +16,6 @@ import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import type { ReplicaApi } from '../../../src/replica/api.ts';
 import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
 import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.ts';
-
-/** Waits for a state that has no event. */
-export async function until(what: string, isDone: () => boolean): Promise<void> {
-  for (const end = performance.now() + 20_000; !isDone(); await setTimeout(10)) {
-    assert.ok(performance.now() < end, what);
-  }
-}
 
 /** Connects to such a front. @param protocol for ALPN */
 export async function streamFront(protocol: string, client: Partial<ClientPath> = {}) {

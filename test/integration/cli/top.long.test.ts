@@ -4,7 +4,6 @@
  */
 
 import * as fs from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/connect.ts';
@@ -15,6 +14,7 @@ import { password, secret, withStage } from '../../support/access/stage.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
 import { EtcdClient } from '../../support/etcd/etcd-client.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
 import { text } from '../../support/state/fixtures.ts';
@@ -25,15 +25,6 @@ const commands = new CommandStage();
 /** What a command line prints, with one space between the cells of a table. */
 async function quorate(client: Client, line: string): Promise<string> {
   return (await commands.run(() => runWith(client, line))).join('\n').replace(/ +/g, ' ');
-}
-
-/** Asks until the answer is as wanted. Servers have no event for these changes. */
-async function until<T>(ask: () => Promise<T>, isWanted: (value: T) => boolean): Promise<T> {
-  for (const end = Date.now() + 40_000; ; await pause(200)) {
-    const value = await ask();
-    if (isWanted(value)) return value;
-    assert.ok(Date.now() < end, `it stays ${JSON.stringify(value)}`);
-  }
 }
 
 function times<T>(count: number, make: (at: number) => T): Promise<Awaited<T>[]> {
@@ -71,10 +62,7 @@ test('the drill: an operator finds and stops a client that floods a prefix at an
         { access: 'readWrite', key: text('jobs/'), end: text('jobs0') },
         { access: 'readWrite', key: text('lock/'), end: text('lock0') },
       ]);
-      await until(
-        async () => other.status().members,
-        (members) => members.length === 2,
-      );
+      await eventually('two members', () => other.status().members.length === 2);
       const targets = [other.addresses[0] as string];
       const stays = { targets, inOrder: true, preferLeader: false, attemptTimeoutMillis: 20_000 };
       await using ann = await connect({ ...stays, user: 'ann', password, timeoutMillis: 30_000 });
@@ -103,27 +91,27 @@ test('the drill: an operator finds and stops a client that floods a prefix at an
 
       await quorate(operator, 'user limit ann --requests-per-second 20');
       const limited = flood().catch((error) => error.code);
-      await until(
-        () => operator.top(),
-        (top) => top.clients.some((one) => one.user === 'ann' && one.errorsPerSecond > 0),
-      );
+      await eventually('errors of ann', async () => {
+        const { clients } = await operator.top();
+        return clients.some((one) => one.user === 'ann' && one.errorsPerSecond > 0);
+      });
       await quorate(operator, 'role revoke ann jobs/ --prefix');
       assert.is(await limited, 'PERMISSION_DENIED');
 
       // Her requests are in the console of the other server, although that of hers is off.
       const authorization = await stage.token('root');
-      await until(
-        () => loadOf(stage.address, authorization),
-        (samples) => samples.some(({ requests = 0 }) => requests > 20),
-      );
+      await eventually('her requests in the console', async () => {
+        const samples = await loadOf(stage.address, authorization);
+        return samples.some(({ requests = 0 }) => requests > 20);
+      });
 
       await other.stop();
       assert.match(await quorate(operator, 'top'), /\nwithout b: .*\nCLIENT/);
       assert.match(await quorate(operator, 'disconnect x:1'), 'b did not answer');
-      const lines = await until(
-        async () => fs.readFileSync(auditLog, 'utf8').split('\n'),
-        (all) => all.some((line) => line.includes('"unknown"')),
-      );
+      const lines = await eventually('the last line of the audit log', () => {
+        const all = fs.readFileSync(auditLog, 'utf8').split('\n');
+        return all.some((line) => line.includes('"unknown"')) && all;
+      });
       const audited = lines.filter((line) => line.includes('"disconnectClient"'));
       assert.equal(
         audited.map((line) => JSON.parse(line)).map(({ targets, result }) => [...targets, result]),
@@ -173,7 +161,10 @@ test('clients of all protocols show with their users and watches, and can be dis
 
     own.close();
     watches.close();
-    await until(rows, (all) => all.includes('etcd 0') && all.includes('grpc 0'));
+    await eventually('the end of the watches', async () => {
+      const all = await rows();
+      return all.includes('etcd 0') && all.includes('grpc 0');
+    });
     const closed = new Promise<void>((done) => {
       zk.onClose = done;
     });
@@ -201,10 +192,10 @@ test('the largest prefixes have exact sizes, and an ACL hides znodes from all li
   await zk.call({ op: 'create', path: '/open/hidden/secret', data: 'z'.repeat(50_000) });
   zk.close();
 
-  const { largest } = await until(
-    () => client.top({ limit: 50 }),
-    ({ isMeasuring }) => !isMeasuring,
-  );
+  const { largest } = await eventually('the sizes', async () => {
+    const top = await client.top({ limit: 50 });
+    return !top.isMeasuring && top;
+  });
   const sizes = namesOf(largest).map((one, at) => [one, largest[at]?.count, largest[at]?.bytes]);
   assert.equal(sizes, [
     ['keys app/', 1240, 160_000],

@@ -11,7 +11,7 @@ const gapMillis = 20;
 
 /** Appends while `work` runs. No append may fail, and each record must be there once.
  * @returns the longest time that an append took, milliseconds. */
-export async function writeDuring(client: Client, work: () => Promise<void>): Promise<number> {
+export async function writeDuring(client: Client, work: () => Promise<unknown>): Promise<number> {
   const stream = 'steady';
   const written: string[] = [];
   let longestMillis = 0;

@@ -12,8 +12,8 @@ import * as assert from 'uvu/assert';
 import type { ServerOptions } from '../../../src/server/embed.ts';
 import type { Server } from '../../../src/server/server.ts';
 import { testWith } from '../../requirements.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
-import { within } from '../../support/transport/transport-world.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-addresses-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
@@ -25,13 +25,6 @@ function serve(id: string, more: ServerOptions = {}): Promise<Server> {
 
 function addressesOf(name: string, server: Server): readonly string[] {
   return server.status().members.find((member) => member.name === name)?.addresses ?? [];
-}
-
-async function until(what: string, isSo: () => boolean): Promise<void> {
-  const looked = async (): Promise<void> => {
-    while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 20));
-  };
-  await within(looked(), what, 20_000);
 }
 
 /** An address of this machine that others may reach; undefined: it has none. */
@@ -70,7 +63,11 @@ testWithNetwork('a server learns its published port from the member that dialled
   const address = `${outside}:${published.port}`;
   await using second = await serve('second', { peers: [address] });
   for (const server of [first, second]) {
-    await until('the published port', () => addressesOf('first', server)[0] === address);
+    await eventually(
+      'the published port',
+      () => addressesOf('first', server)[0] === address,
+      20_000,
+    );
   }
   assert.ok(first.addresses.includes(`127.0.0.1:${port}`), 'its other addresses stay');
 });
@@ -94,7 +91,7 @@ test('servers of one machine find one another, whatever they listen on', async (
     const { members } = server.status();
     return members.length === 3 && members.every(({ silentMillis }) => silentMillis === 0);
   };
-  await until('links between all', () => all.every(isLinked));
+  await eventually('links between all', () => all.every(isLinked), 20_000);
   for (const server of all) assert.equal(addressesOf('near', server), near.addresses);
 });
 

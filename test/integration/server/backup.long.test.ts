@@ -25,6 +25,7 @@ import { saveFile } from '../../../src/tools/backup/save-file.ts';
 import { withDamageCheck, withStoreIn } from '../../../src/tools/temporary-store.ts';
 import { verifyDirectory } from '../../../src/tools/verify/verify.ts';
 import { MemoryStore } from '../../sim/env/memory-store.ts';
+import { rejectionOf } from '../../support/caught-errors.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { FailingStore } from '../../support/storage/failing-store.ts';
 
@@ -53,13 +54,9 @@ function said(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
 
-/** The code of the error, and its line. */
 async function error(work: Promise<unknown>): Promise<string> {
-  return work.then(
-    () => 'it was done',
-    (error: unknown) =>
-      error instanceof QuorateError ? `${error.code}: ${error.message}` : String(error),
-  );
+  const found = await rejectionOf(work);
+  return found instanceof QuorateError ? `${found.code}: ${found.message}` : String(found);
 }
 
 /** What the cluster holds that the tests compare. */

@@ -19,7 +19,7 @@ import { createClientDialer } from '../../../src/client/connection/client-dialer
 import { resolveOptions } from '../../../src/client/options.ts';
 import type { Server } from '../../../src/server/server.ts';
 import type { ClientDialer } from '../../../src/transport/transport.ts';
-import { errorOf } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { within } from '../../support/process/servers.ts';
@@ -33,12 +33,6 @@ let dials = 0;
 /** Two followers, and the address and the pages of the first. */
 let [name, otherName, address, pages] = ['', '', '', ''];
 
-async function until(what: string, holds: () => boolean): Promise<void> {
-  for (const giveUpAt = Date.now() + 30_000; !holds(); await setTimeout(20)) {
-    assert.ok(Date.now() < giveUpAt, what);
-  }
-}
-
 test.before(async () => {
   const places: Record<'id' | 'listen' | 'metricsListen' | 'data', string>[] = [];
   for (const id of ['a', 'b', 'c']) {
@@ -50,7 +44,11 @@ test.before(async () => {
   servers = await Promise.all(
     places.map((one) => createTestServer({ ...one, ...shared, mdns: false })),
   );
-  await until('a leader', () => servers.every((server) => server.status().leader !== null));
+  await eventually(
+    'a leader',
+    () => servers.every((server) => server.status().leader !== null),
+    30_000,
+  );
   const [first, second] = places.filter(({ id }) => id !== servers[0]?.status().leader?.name);
   assert.ok(first && second);
   [name, otherName, address] = [first.id, second.id, first.listen];
@@ -79,7 +77,7 @@ async function setDrained(isDrained: boolean): Promise<void> {
   await (isDrained ? operator.drain(name) : operator.undrain(name));
   const own = servers.find((server) => server.status().self.name === name);
   const mark = () => own?.status().members.find((member) => member.name === name)?.drained;
-  await until('the mark', () => mark() === isDrained);
+  await eventually('the mark', () => mark() === isDrained, 30_000);
 }
 
 test('a drained server is alive, but not ready until the drain is undone', async () => {

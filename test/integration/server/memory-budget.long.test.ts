@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.ts';
 import { memoryBudget } from '../../../src/server/settings/memory-budget.ts';
 import { checkMemory, checkSpace } from '../../../src/tools/doctor/machine-checks.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-state-bounds-'));
@@ -46,16 +47,14 @@ test('a server at its bound rejects what adds, takes what frees, and goes on', a
   await using server = await createTestServer({ ...place, stateBytesMax: 1_000_000 });
   await using client = await connect({ server });
   const value = new Uint8Array(300_000);
-  const until = async (isSo: (alarm: string | null) => boolean): Promise<void> => {
-    while (!isSo(server.status().self.alarm)) await new Promise((go) => setTimeout(go, 5));
-  };
+  const alarm = () => server.status().self.alarm;
   for (const key of ['a', 'b', 'c', 'd']) await client.put(key, value);
-  await until((alarm) => alarm?.includes('writes that add data are rejected') === true);
+  await eventually('the alarm', () => alarm()?.includes('writes that add data are rejected'));
   const rejected = await client.append('more').catch((error) => error.code);
   assert.is(rejected, 'STATE_FULL');
   const { revision } = await client.delete({ all: true });
   await client.compact(revision);
-  await until((alarm) => alarm === null);
+  await eventually('the end of the alarm', () => alarm() === null);
   assert.is((await client.append('more')).seq, 1);
 });
 

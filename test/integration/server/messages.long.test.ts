@@ -7,7 +7,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.ts';
-import type { QuorateError, Server } from '../../../src/index.ts';
+import type { Server } from '../../../src/index.ts';
+import { errorOf, rejectionOf } from '../../support/caught-errors.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { TestFleet, untilAllMet } from '../../support/server/test-fleet.ts';
 import { CollectedLog } from '../../support/transport/transport-world.ts';
@@ -25,13 +26,6 @@ test.before(async () => {
   await untilAllMet([a, b, c]);
 });
 test.after(() => fleet[Symbol.asyncDispose]());
-
-async function errorOf(work: Promise<unknown>): Promise<QuorateError> {
-  return work.then(
-    () => assert.unreachable('it has not failed') as never,
-    (error: QuorateError) => error,
-  );
-}
 
 const never = (): Promise<never> => new Promise(() => {});
 
@@ -101,7 +95,7 @@ test('a caller learns why it has no answer', async () => {
   assert.is(await codeOf('nobody', 'throws'), 'NOT_FOUND');
   assert.is(await codeOf('b', 'waits', 1, { timeoutMillis: 20 }), 'TIMEOUT');
   const abort = new AbortController();
-  const aborted = errorOf(a.call('b', 'waits', 1, { signal: abort.signal }));
+  const aborted = rejectionOf(a.call('b', 'waits', 1, { signal: abort.signal }));
   abort.abort(thrown);
   assert.is(await aborted, thrown);
   await a.broadcast('throws');

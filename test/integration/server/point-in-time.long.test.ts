@@ -20,15 +20,9 @@ import {
 import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.ts';
 import { restoreOnce } from '../../../src/tools/backup/continuous/restore-request.ts';
 import { sample } from '../../soak.ts';
+import { messageOf } from '../../support/caught-errors.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.ts';
-
-function errorOf(work: Promise<unknown>): Promise<string> {
-  return work.then(
-    () => 'it was done',
-    ({ message }: Error) => message,
-  );
-}
 
 /** Writes a record and a key, and ships them. @returns the moment after that */
 async function write(cluster: ShippedCluster, text: string) {
@@ -116,11 +110,11 @@ test('a time is restored, and one outside the backups is an error with their end
   }
   const end = `the last time that can be restored is ${new Date(last.timeMillis).toISOString()}`;
   for (const target of [{ timeMillis: last.timeMillis + 1 }, { revision: last.revision + 1 }]) {
-    assert.match(await errorOf(cluster.restored(target)), `${end} (revision ${last.revision})`);
+    assert.match(await messageOf(cluster.restored(target)), `${end} (revision ${last.revision})`);
   }
   for (const target of [{ timeMillis: 1 }, { revision: 1 }]) {
     assert.match(
-      await errorOf(cluster.restored(target)),
+      await messageOf(cluster.restored(target)),
       /^the backups begin at .* \(revision 2\)/,
     );
   }
@@ -134,10 +128,10 @@ test('a missing or damaged file is an error that names the last time before it',
   const file = String((await cluster.files('log')).at(-2));
   const last = `can be restored is ${new Date(good.timeMillis).toISOString()} (revision 3): `;
   flipByte(file);
-  assert.match(await errorOf(cluster.restored({})), `${last}${file} cannot be used`);
+  assert.match(await messageOf(cluster.restored({})), `${last}${file} cannot be used`);
   fs.rmSync(file);
   for (const target of [{}, { revision: 5 }, { timeMillis: Date.now() }]) {
-    assert.match(await errorOf(cluster.restored(target)), `${last}the log after entry`);
+    assert.match(await messageOf(cluster.restored(target)), `${last}the log after entry`);
   }
   assert.equal(await cluster.restored({ timeMillis: good.timeMillis }), good.contents);
   // The next shipper finds the hole, and fills it.
@@ -157,14 +151,14 @@ test('an older full backup takes the place of a damaged one', async () => {
   assert.equal(await cluster.restored({}), contents);
   assert.match(cluster.warnings.join(), `${newer} cannot be used`);
   flipByte(older);
-  assert.match(await errorOf(cluster.restored({})), 'no full backup before that point is intact');
+  assert.match(await messageOf(cluster.restored({})), 'no full backup before that point is intact');
 });
 
 test('after a short outage the same shipper goes on without a gap', async () => {
   await using cluster = await ShippedCluster.start();
   await write(cluster, 'one');
   cluster.store.failing = /./;
-  assert.match(await errorOf(write(cluster, 'two')), 'the store is away');
+  assert.match(await messageOf(write(cluster, 'two')), 'the store is away');
   cluster.store.failing = null;
   const { contents } = await write(cluster, 'three');
   assert.equal(await cluster.restored({}), contents);
@@ -186,7 +180,7 @@ test('after a long outage a full backup follows at once, and the gap is shown', 
     spans.flatMap(({ from, to }) => [from.revision, to.revision]),
     [2, 3, 5, 6],
   );
-  assert.match(await errorOf(cluster.restored(lost)), /can be restored is .* \(revision 3\)/);
+  assert.match(await messageOf(cluster.restored(lost)), /can be restored is .* \(revision 3\)/);
   assert.equal(await cluster.restored({}), after.contents);
   assert.is((await cluster.restored({ revision: 5 })).length, 5);
   assert.match(cluster.warnings.join(), /^only a full backup has this revision[^,]*$/);
@@ -243,7 +237,7 @@ test('a store that takes no more files is pruned all the same', async () => {
   }
   cluster.store.failing = /./;
   await cluster.client.put('a', 'b');
-  assert.match(await errorOf(cluster.ship()), 'the store is away');
+  assert.match(await messageOf(cluster.ship()), 'the store is away');
   // The schedule takes four within the retention, and needs one from before it.
   assert.equal((await cluster.files('full')).slice(4), [full]);
 });
@@ -306,19 +300,19 @@ test('encrypted files show nothing, and need a private key', async () => {
   const { contents } = await write(cluster, 'two');
   const files = [...(await cluster.files('full')), ...(await cluster.files('log'))];
   for (const file of files) assert.match(fs.readFileSync(file, 'latin1'), /^age-enc(?!.*secret)/s);
-  assert.match(await errorOf(cluster.restored({})), 'has no private key for these backups');
+  assert.match(await messageOf(cluster.restored({})), 'has no private key for these backups');
   cluster.useKeys(null);
-  assert.match(await errorOf(cluster.restored({})), 'is encrypted: give its key file');
+  assert.match(await messageOf(cluster.restored({})), 'is encrypted: give its key file');
   const uploads = cluster.store.uploads.length;
-  assert.match(await errorOf(cluster.ship()), 'give this server backup-key-file too');
+  assert.match(await messageOf(cluster.ship()), 'give this server backup-key-file too');
   assert.is(cluster.store.uploads.length, uploads);
   cluster.useKeys(await keysOf(other.text + own.text));
   assert.equal(await cluster.restored({}), contents);
   flipByte(String(files.at(-1)));
-  assert.match(await errorOf(cluster.restored({})), 'the last time that can be restored');
+  assert.match(await messageOf(cluster.restored({})), 'the last time that can be restored');
   for (const text of ['', own.text.replace(/.\n$/, '\n')]) {
     assert.match(
-      await errorOf(keysOf(text)),
+      await messageOf(keysOf(text)),
       /key is no key file: quorate snapshot key makes one$/,
     );
   }
@@ -344,17 +338,17 @@ test('a copy of the cluster neither continues its backups, nor is mixed into the
   cluster.replaceShipper();
   await write(cluster, 'of the original');
   fs.copyFileSync(foreign.replace(logs, `${logs}-copy`), foreign);
-  assert.match(await errorOf(cluster.restored({})), /\(revision 4\): .* a copy of this cluster$/);
+  assert.match(await messageOf(cluster.restored({})), /\(revision 4\): .* a copy of this cluster$/);
   for (const writes of [0, 10]) {
     for (let i = 0; i < writes; i++) await cluster.client.put('beyond', 'the copy');
     cluster.replaceShipper();
-    assert.match(await errorOf(cluster.ship()), 'a copy of this cluster has written to');
+    assert.match(await messageOf(cluster.ship()), 'a copy of this cluster has written to');
   }
   // The entry to compare is gone, but later ones are older than the file.
   fs.renameSync(foreign, foreign.replace(/-\d{4}(?=\d{4}T)/, '-2999'));
   cluster.droppedUpTo = (await cluster.client.status()).appliedIndex - 1;
   cluster.replaceShipper();
-  assert.match(await errorOf(cluster.ship()), 'a copy of this cluster has written to');
+  assert.match(await messageOf(cluster.ship()), 'a copy of this cluster has written to');
 });
 
 test('a request to restore is carried out by one server, once', async () => {
@@ -367,26 +361,26 @@ test('a request to restore is carried out by one server, once', async () => {
   const request = (id: string, folder = cluster.folder) =>
     restoreOnce(folder, { id, data: dataOf(id), target: {} }, cluster.listener);
   const root = await BackupFolder.open(cluster.directory);
-  assert.match(await errorOf(request('a', root)), `the lost cluster: ${cluster.folder.location}`);
+  assert.match(await messageOf(request('a', root)), `the lost cluster: ${cluster.folder.location}`);
 
   // A failed restore does not use it up, and it stays with its server.
   const file = String((await cluster.files('log')).at(-1));
   flipByte(file);
-  assert.match(await errorOf(request('a')), 'cannot be used');
+  assert.match(await messageOf(request('a')), 'cannot be used');
   flipByte(file);
   const elsewhere = { id: 'a', data: dataOf('other'), target: {} };
   fs.mkdirSync(`${elsewhere.data}/log`, { recursive: true });
   const moved = restoreOnce(cluster.folder, elsewhere, cluster.listener);
-  assert.match(await errorOf(moved), 'is not empty');
+  assert.match(await messageOf(moved), 'is not empty');
   assert.equal(fs.readdirSync(elsewhere.data), ['log']);
   const byHand = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
   await restoreToPoint(cluster.folder, byHand, cluster.listener);
-  assert.match(await errorOf(request('a')), 'is not empty');
+  assert.match(await messageOf(request('a')), 'is not empty');
   fs.rmSync(dataOf('a'), { recursive: true });
   // This is left if the server is killed while it writes its directory.
   fs.mkdirSync(`${dataOf('a')}/log`, { recursive: true });
   fs.writeFileSync(`${dataOf('a')}/backup.key`, 'of the operator');
-  assert.match(await errorOf(request('a')), 'is not empty');
+  assert.match(await messageOf(request('a')), 'is not empty');
   fs.rmSync(`${dataOf('a')}/backup.key`);
   const downloads = temporaryNameFor('restore', dataOf('a'));
   fs.mkdirSync(downloads);
@@ -401,7 +395,7 @@ test('a request to restore is carried out by one server, once', async () => {
   assert.ok((await request('a')).hasRestored);
   const corrected = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
   const second = restoreOnce(cluster.folder, corrected, cluster.listener);
-  assert.match(await errorOf(second), 'is not empty');
+  assert.match(await messageOf(second), 'is not empty');
   await cluster.run(dataOf('a'));
   assert.equal(await contentsOf(cluster.client), contents);
   await cluster.stop();
@@ -410,7 +404,7 @@ test('a request to restore is carried out by one server, once', async () => {
   assert.equal(['a', 'b', 'c'].map(dataOf).filter(fs.existsSync), []);
 
   fs.truncateSync(String(claims[0]?.file), 9);
-  assert.match(await errorOf(request('a')), 'restore-to-end.json is damaged: delete it');
+  assert.match(await messageOf(request('a')), 'restore-to-end.json is damaged: delete it');
   fs.rmSync(String(claims[0]?.file));
   const race = await Promise.all(['a', 'b', 'c'].map((id) => request(id)));
   assert.is(race.filter(({ hasRestored }) => hasRestored).length, 1);
@@ -456,9 +450,9 @@ test('the loss of the last files, or of the record of the end, is an error', asy
   const { revision, contents } = await write(cluster, 'lost');
   const [logs, record] = [`${cluster.folder.location}/log`, `${cluster.folder.location}/end.json`];
   fs.renameSync(logs, `${logs}-lost`);
-  assert.match(await errorOf(cluster.restored({})), /\(revision 2\): the log after entry/);
+  assert.match(await messageOf(cluster.restored({})), /\(revision 2\): the log after entry/);
   fs.rmSync(record);
-  assert.match(await errorOf(cluster.restored({})), `${record} is missing or damaged`);
+  assert.match(await messageOf(cluster.restored({})), `${record} is missing or damaged`);
   fs.renameSync(`${logs}-lost`, logs);
   assert.equal(await cluster.restored({ revision }), contents);
   // The next check misses the record, and the round after it writes the record again.
@@ -499,7 +493,7 @@ test('an agent ends when a round hangs', async () => {
     clock,
   );
   clock.pass(600_000);
-  const ended = await Promise.race([errorOf(agent), cluster.client.put('a', 'later event')]);
+  const ended = await Promise.race([messageOf(agent), cluster.client.put('a', 'later event')]);
   assert.is(ended, 'the store does not answer');
 });
 
@@ -522,7 +516,7 @@ async function shipFromCopy(cluster: ShippedCluster): Promise<void> {
 test('a running shipper notices a copy that is ahead', async () => {
   await using cluster = await ShippedCluster.start();
   await shipFromCopy(cluster);
-  assert.match(await errorOf(cluster.ship()), 'a copy of this cluster has written to');
+  assert.match(await messageOf(cluster.ship()), 'a copy of this cluster has written to');
 });
 
 test('a full backup follows the files of a copy that is behind', async () => {

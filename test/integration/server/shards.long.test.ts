@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { type Client, connect, type Shards } from '../../../src/index.ts';
 import { namesOfRange, rangeOfNames } from '../../../src/state/commands/permission-names.ts';
 import { password, withStage } from '../../support/access/stage.ts';
-import { errorOf } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { TestFleet } from '../../support/server/test-fleet.ts';

@@ -1,9 +1,8 @@
 /**
- * What the tests of the client share: a cluster in virtual time, and ways to expect errors.
+ * What the tests of the client share: a cluster in virtual time, and errors for it to answer with.
  */
 
-import * as assert from 'uvu/assert';
-import { type ErrorCode, type ErrorInfo, QuorateError } from '../../../src/base/errors.ts';
+import type { ErrorCode, ErrorInfo } from '../../../src/base/errors.ts';
 import { FakeClock } from '../fake-clock.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
@@ -14,16 +13,6 @@ export const three = ['a:1', 'b:1', 'c:1'];
 export function world(addresses: readonly string[] = three) {
   const clock = new FakeClock();
   return { clock, cluster: new MemoryCluster(clock, addresses) };
-}
-
-/** What a promise rejects with; fails when it does not. */
-export async function errorOf(promise: Promise<unknown>): Promise<QuorateError> {
-  const error = await promise.then(
-    () => null,
-    (reason: unknown) => reason,
-  );
-  assert.instance(error, QuorateError);
-  return error as QuorateError;
 }
 
 /** An error with this code. */

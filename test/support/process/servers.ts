@@ -342,6 +342,22 @@ export class Servers {
   }
 }
 
+/** Calls `use` with a place for servers, and ends them afterwards. A failure prints their logs. */
+export async function withServers(
+  flags: readonly string[],
+  use: (servers: Servers) => Promise<void>,
+): Promise<void> {
+  const servers = new Servers(flags);
+  try {
+    await use(servers);
+  } catch (error) {
+    for (const server of servers.all) console.log(`── ${server.name}\n${server.tail()}`);
+    throw error;
+  } finally {
+    await servers.stopAll();
+  }
+}
+
 /** What one server says of its cluster. */
 export async function statusAt(address: string, secret?: string): Promise<ClusterStatus> {
   const options = { timeoutMillis: 2000, preferLeader: false };

@@ -54,10 +54,9 @@ export class SeenEvents {
     return this.events.flatMap(({ type, member }) => (member.name === name ? type : [])).join(' ');
   }
 
-  until(name: string, types: string): Promise<void> {
-    return eventually(`${name}: ${types}`, () => this.of(name) === types, 30_000).catch(() => {
-      throw new Error(`the events of ${name} are "${this.of(name)}", not "${types}"`);
-    });
+  async until(name: string, types: string): Promise<void> {
+    const what = () => `the events of ${name} are "${this.of(name)}", not "${types}"`;
+    await eventually(what, () => this.of(name) === types, 30_000);
   }
 }
 

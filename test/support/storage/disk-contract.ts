@@ -6,6 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Disk, DiskError, DiskFile, OpenOptions } from '../../../src/storage/disk/disk.ts';
+import { rejectionOf } from '../caught-errors.ts';
 
 const readOnly: OpenOptions = { create: false, write: false, dataSync: false };
 const writing: OpenOptions = { create: false, write: true, dataSync: false };
@@ -17,7 +18,7 @@ function ask<T>(begin: (done: (error: DiskError | null, value?: T) => void) => v
     let isReturned = false;
     begin((error, value) => {
       if (!isReturned) reject(new Error('called back within the call'));
-      else if (error !== null) reject(error);
+      else if (error !== null) reject(Object.assign(new Error(error.message), error));
       else resolve(value as T);
     });
     isReturned = true;
@@ -25,14 +26,9 @@ function ask<T>(begin: (done: (error: DiskError | null, value?: T) => void) => v
 }
 
 async function codeOf(attempt: Promise<unknown>): Promise<string> {
-  try {
-    await attempt;
-  } catch (error) {
-    const { code, message } = error as DiskError;
-    assert.not.match(message, /\n/);
-    return code;
-  }
-  return 'no error';
+  const { code, message } = await rejectionOf<Error & DiskError>(attempt);
+  assert.not.match(message, /\n/);
+  return code;
 }
 
 const open = (disk: Disk, path: string, options: OpenOptions) =>

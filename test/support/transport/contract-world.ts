@@ -60,12 +60,3 @@ export function flood(world: ContractWorld): Uint8Array[] {
 }
 
 export const quick = (): AbortSignal => AbortSignal.timeout(4000);
-
-export async function rejection(promise: Promise<unknown>): Promise<Error> {
-  try {
-    await within(promise, 'a rejection');
-  } catch (error) {
-    return error as Error;
-  }
-  throw new Error('it did not reject');
-}

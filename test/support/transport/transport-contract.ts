@@ -6,6 +6,7 @@
 
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { rejectionOf } from '../caught-errors.ts';
 import {
   bothUp,
   down,
@@ -13,7 +14,6 @@ import {
   linked,
   type Peer,
   quick,
-  rejection,
   start,
   up,
 } from './contract-world.ts';
@@ -127,7 +127,7 @@ function linkTests(test: Test, inWorld: InWorld): void {
     inWorld(async (world) => {
       const a = await start(world, 'a');
       const second = await world.recreate(a.transport);
-      const error = await rejection(second.start(new Owner('second')));
+      const error = await rejectionOf(second.start(new Owner('second')));
       assert.match(error.message, /in use/);
       assert.not.match(error.message, /\n/);
     }),
@@ -198,7 +198,7 @@ function probeTests(test: Test, inWorld: InWorld): void {
         [b.transport.addresses()[0] as string, /rejected: go away/],
       ];
       for (const [address, expected] of rows) {
-        const error = await rejection(a.transport.probe(address, quick()));
+        const error = await rejectionOf(a.transport.probe(address, quick()));
         assert.match(error.message, expected);
         assert.not.match(error.message, /\n/);
       }

@@ -18,6 +18,7 @@ import {
   wholeFrom,
 } from '../../../src/base/arguments.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
+import { thrownBy } from '../../support/caught-errors.ts';
 
 interface Options {
   readonly limit?: number | undefined;
@@ -33,15 +34,10 @@ const fields = {
 const read = optionsOf<Options>()(fields);
 
 /** The message of what a call throws. */
-function errorOf(call: () => unknown): string {
-  try {
-    call();
-  } catch (error) {
-    assert.instance(error, QuorateError);
-    assert.is((error as QuorateError).code, 'BAD_REQUEST');
-    return (error as QuorateError).message;
-  }
-  return assert.unreachable('it was accepted') as never;
+function badRequestOf(call: () => unknown): string {
+  const { code, message } = thrownBy(call, QuorateError);
+  assert.is(code, 'BAD_REQUEST');
+  return message;
 }
 
 /** What a program without types may pass for anything. */
@@ -85,7 +81,7 @@ for (const [schema, value, expected] of limits) {
   test(`${schema.type}: ${String(expected)}`, () => {
     if (typeof expected === 'string' && expected.includes(', not ')) {
       assert.is(
-        errorOf(() => take(schema, value, 'it')),
+        badRequestOf(() => take(schema, value, 'it')),
         `it must be ${expected}`,
       );
     } else assert.is(take(schema, value, 'it'), expected);
@@ -100,14 +96,14 @@ test('options are whole once they are read, and none are the defaults', () => {
 });
 
 test('what says more than nothing when it is given is not undefined', () => {
-  const message = errorOf(() => read(any({ fence: undefined })));
+  const message = badRequestOf(() => read(any({ fence: undefined })));
   assert.is(message, 'fence must not be undefined: omit it instead');
 });
 
 test('whatever is no object by its braces is no options', () => {
   for (const given of [null, 'log', 5, [], new Map(), Promise.resolve({}), () => ({})]) {
     assert.match(
-      errorOf(() => read(any(given))),
+      badRequestOf(() => read(any(given))),
       /^options must be an object of limit, name, fence, not /,
     );
   }
@@ -120,13 +116,13 @@ test('an option that there is not is rejected with the one that was meant', () =
     [{ limit: 0, fens: 1 }, /^limit must be .*, not 0; there is no option "fens"/],
   ] as const;
   for (const [given, expected] of rows) {
-    const message = errorOf(() => read(any(given)));
+    const message = badRequestOf(() => read(any(given)));
     if (typeof expected === 'string') assert.is(message, expected);
     else assert.match(message, expected);
   }
   const watch = optionsOf<{ only?: 'put' | undefined }>()({ only: v.optional(oneOf(['put'])) });
   assert.match(
-    errorOf(() => watch(any({ put: true }))),
+    badRequestOf(() => watch(any({ put: true }))),
     /did you mean "only: 'put'"\?/,
   );
 });
@@ -156,13 +152,13 @@ test('each value is looked at once, so what is checked is what is used', () => {
     },
   };
   assert.is(
-    errorOf(() => read(broken)),
+    badRequestOf(() => read(broken)),
     'limit cannot be read: no limit for you',
   );
   const gone = Proxy.revocable({}, {});
   gone.revoke();
   assert.match(
-    errorOf(() => take(listOf(whole), gone.proxy, 'it')),
+    badRequestOf(() => take(listOf(whole), gone.proxy, 'it')),
     /^it cannot be read: /,
   );
 });
@@ -180,7 +176,7 @@ test('a fault says where it is', () => {
   ] as const;
   for (const [given, expected] of rows) {
     assert.match(
-      errorOf(() => take(order, given, 'order')),
+      badRequestOf(() => take(order, given, 'order')),
       expected,
     );
   }

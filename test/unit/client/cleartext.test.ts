@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.ts';
 import type { ConnectOptions } from '../../../src/client/options.ts';
 import type { ClientStream } from '../../../src/transport/transport.ts';
-import { errorOf } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 
 /** Whether `connect` uses a stream whose server is on another machine, and has proved nothing. */
 async function usesExposedStream(options: ConnectOptions): Promise<boolean> {

@@ -8,8 +8,9 @@ import type { ErrorCode } from '../../../src/base/errors.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import { connectWith } from '../../../src/client/connect.ts';
 import { resolveOptions } from '../../../src/client/options.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error as errorInfo, errorOf, three, world } from '../../support/client/world.ts';
+import { error as errorInfo, three, world } from '../../support/client/world.ts';
 
 /** The fate of the first `count` appends, `done` for the rest. */
 function firstAppends(count: number, fate: Fate): MemoryCluster['fate'] {

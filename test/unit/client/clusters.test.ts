@@ -13,9 +13,9 @@ import { connectWith } from '../../../src/client/connect.ts';
 import { ClientCore } from '../../../src/client/core.ts';
 import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
 import type { ClientDialer, ClientStream } from '../../../src/transport/transport.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import { MemoryBackup } from '../../support/client/memory-backup.ts';
 import { MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { errorOf } from '../../support/client/world.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const idA = 'a'.repeat(64);

@@ -5,7 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConnectionEvent, ConnectOptions } from '../../../src/client/options.ts';
-import { errorOf, three, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { three, world } from '../../support/client/world.ts';
 
 async function connected(addresses = three, options: ConnectOptions = {}) {
   const { clock, cluster } = world(addresses);

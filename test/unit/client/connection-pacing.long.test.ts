@@ -8,8 +8,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.ts';
 import type { Client } from '../../../src/client/client.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import type { MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error, errorOf, world } from '../../support/client/world.ts';
+import { error, world } from '../../support/client/world.ts';
 import type { FakeClock } from '../../support/fake-clock.ts';
 
 const habits = { preferLeader: true, inOrder: false };

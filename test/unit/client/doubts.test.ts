@@ -5,7 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { error, errorOf, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { error, world } from '../../support/client/world.ts';
 
 /** A client whose put of `a` has timed out, and is still lost each time it is sent. */
 async function inDoubt() {

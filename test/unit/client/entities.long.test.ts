@@ -9,7 +9,8 @@ import { Rng } from '../../../src/base/rng.ts';
 import type { PrefixRecord, ReadOptions } from '../../../src/client/types/calls.ts';
 import type { KeyAction } from '../../../src/client/types/key-shapes.ts';
 import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
-import { errorOf, three, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { three, world } from '../../support/client/world.ts';
 
 const text = ({ data }: StreamRecord): string => Buffer.from(data).toString();
 

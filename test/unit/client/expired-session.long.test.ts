@@ -7,8 +7,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.ts';
 import type { Command } from '../../../src/state/commands/commands.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error, errorOf, world } from '../../support/client/world.ts';
+import { error, world } from '../../support/client/world.ts';
 
 /** The servers close a session, as they do when there are too many. */
 function close(cluster: MemoryCluster, session: number): void {

@@ -9,7 +9,8 @@ import type { ErrorCode } from '../../../src/base/errors.ts';
 import type { Client } from '../../../src/client/client.ts';
 import { connect, connectWith } from '../../../src/client/connect.ts';
 import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
-import { errorOf, three, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { three, world } from '../../support/client/world.ts';
 
 /** What a program without types may pass for anything. */
 function any<T>(value: unknown): T {

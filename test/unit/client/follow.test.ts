@@ -4,8 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { errorOf } from '../../support/caught-errors.ts';
 import { MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { errorOf, world } from '../../support/client/world.ts';
+import { world } from '../../support/client/world.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 test('a follow gives what is there and what comes, across a lost server, each once', async () => {

@@ -5,7 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { errorOf, three, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { three, world } from '../../support/client/world.ts';
 
 /** A world in which some servers are full. */
 function full(count: number): ReturnType<typeof world> {

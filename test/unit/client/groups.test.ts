@@ -7,7 +7,8 @@ import * as assert from 'uvu/assert';
 import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.ts';
 import type { ReadOptions } from '../../../src/client/types/calls.ts';
 import type { ConsumeOptions, DeadLetter, Job } from '../../../src/client/types/group-shapes.ts';
-import { errorOf, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { world } from '../../support/client/world.ts';
 import { storedSections } from '../../support/state/stream-rows.ts';
 
 const stream = 'jobs';

@@ -5,7 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
-import { errorOf, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { world } from '../../support/client/world.ts';
 
 function started() {
   const { clock, cluster } = world();

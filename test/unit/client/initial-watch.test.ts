@@ -7,9 +7,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
 import type { LiveMap, Watch } from '../../../src/client/types/key-shapes.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import { MemoryBackup } from '../../support/client/memory-backup.ts';
 import { MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error, errorOf, three, world } from '../../support/client/world.ts';
+import { error, three, world } from '../../support/client/world.ts';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 const shown = (map: LiveMap): string =>

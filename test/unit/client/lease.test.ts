@@ -7,8 +7,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../src/base/errors.ts';
 import type { LeaseId } from '../../../src/base/lease-id.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import type { MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error, errorOf, three, world } from '../../support/client/world.ts';
+import { error, three, world } from '../../support/client/world.ts';
 
 const keepalives = ({ applied }: MemoryCluster): readonly (readonly LeaseId[])[] =>
   applied.flatMap((command) => (command.op === 'renewLeases' ? [command.leases] : []));

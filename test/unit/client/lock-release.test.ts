@@ -6,7 +6,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../../src/base/errors.ts';
 import type { Leader } from '../../../src/client/types/calls.ts';
-import { error, errorOf, three, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { error, three, world } from '../../support/client/world.ts';
 
 const nameOf = ({ value }: Leader): string => Buffer.from(value).toString();
 

@@ -11,8 +11,9 @@ import { Rng } from '../../../src/base/rng.ts';
 import type { Leadership, Lock } from '../../../src/client/calls/lock-calls.ts';
 import type { Client } from '../../../src/client/client.ts';
 import type { ConnectOptions } from '../../../src/client/options.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error, errorOf, three, world } from '../../support/client/world.ts';
+import { error, three, world } from '../../support/client/world.ts';
 
 const textOf = (leader: { readonly value: Uint8Array } | null): string | null =>
   leader && Buffer.from(leader.value).toString();

@@ -7,7 +7,8 @@ import { getEventListeners } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
-import { errorOf, three, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { three, world } from '../../support/client/world.ts';
 
 /** A client, and whether it keeps its process alive a second later. */
 function inProcess() {

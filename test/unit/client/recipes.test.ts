@@ -10,7 +10,8 @@ import { QuorateError } from '../../../src/base/errors.ts';
 import type { Lease } from '../../../src/client/calls/lease.ts';
 import type { Client } from '../../../src/client/client.ts';
 import { asJson, asText } from '../../../src/client/values.ts';
-import { error, errorOf, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { error, world } from '../../support/client/world.ts';
 
 /** Waits for its turn in the line. */
 type Recipe = (client: Client, lease: Lease, me: string) => Promise<void>;

@@ -7,8 +7,9 @@ import * as assert from 'uvu/assert';
 import type { ErrorCode } from '../../../src/base/errors.ts';
 import type { Client } from '../../../src/client/client.ts';
 import type { Command } from '../../../src/state/commands/commands.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import { MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error, errorOf, world } from '../../support/client/world.ts';
+import { error, world } from '../../support/client/world.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 /** A loop, which calls `works` when it is served, and the commands that the cluster refuses. */

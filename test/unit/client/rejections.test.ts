@@ -5,8 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { errorOf } from '../../support/caught-errors.ts';
 import { MemoryCluster, noLeader } from '../../support/client/memory-cluster.ts';
-import { errorOf, three, world } from '../../support/client/world.ts';
+import { three, world } from '../../support/client/world.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 test('a record that the server will not take fails alone; those behind it go on', async () => {

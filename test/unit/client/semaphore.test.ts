@@ -7,7 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.ts';
 import type { Lock } from '../../../src/client/calls/lock-calls.ts';
-import { errorOf, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { world } from '../../support/client/world.ts';
 
 test('whichever holder leaves, only the next in the queue takes its place', async () => {
   for (let seed = 1; seed <= 5; seed++) {

@@ -6,8 +6,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TokenBucket } from '../../../src/base/token-bucket.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import type { MemoryCluster } from '../../support/client/memory-cluster.ts';
-import { error, errorOf, world } from '../../support/client/world.ts';
+import { error, world } from '../../support/client/world.ts';
 
 /** Makes the open connections of a server carry requests this slowly, without a sign of life. */
 function delay(cluster: MemoryCluster, address: string, millis: number): void {

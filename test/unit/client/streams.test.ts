@@ -7,7 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
 import type { ReadOptions } from '../../../src/client/types/calls.ts';
-import { error as errorInfo, errorOf, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { error as errorInfo, world } from '../../support/client/world.ts';
 
 /** A client of a cluster with five records in `log`, a second apart. */
 async function five() {

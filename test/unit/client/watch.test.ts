@@ -7,7 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
 import type { KeyEvent, Watch, WatchOptions } from '../../../src/client/types/key-shapes.ts';
-import { error, errorOf, world } from '../../support/client/world.ts';
+import { errorOf } from '../../support/caught-errors.ts';
+import { error, world } from '../../support/client/world.ts';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 

@@ -14,15 +14,10 @@ import {
   type MessageType,
   ProtobufError,
 } from '../../../src/proto/protobuf.ts';
+import { thrownBy } from '../../support/caught-errors.ts';
 
-function errorOf(type: MessageType, bytes: Uint8Array): string {
-  try {
-    decodeRequest(type, bytes);
-    return 'none';
-  } catch (error) {
-    assert.instance(error, ProtobufError);
-    return (error as Error).message;
-  }
+function faultIn(type: MessageType, bytes: Uint8Array): string {
+  return thrownBy(() => decodeRequest(type, bytes), ProtobufError).message;
 }
 
 test('malformed messages are rejected', () => {
@@ -33,7 +28,7 @@ test('malformed messages are rejected', () => {
     [v1.Session, '08ffffffffffffffffffffff', /invalid varint/],
     [v1.Session, '0f', /wire type/],
   ] as const;
-  for (const [type, hex, text] of cases) assert.match(errorOf(type, Buffer.from(hex, 'hex')), text);
+  for (const [type, hex, text] of cases) assert.match(faultIn(type, Buffer.from(hex, 'hex')), text);
 });
 
 test('text keeps a leading byte order mark', () => {
@@ -44,17 +39,17 @@ test('text keeps a leading byte order mark', () => {
 test('a request cannot be nested without end', () => {
   const nested = (depth: number): object =>
     depth === 0 ? {} : { success: [{ request_txn: nested(depth - 1) }] };
-  assert.is(errorOf(TxnRequest, encode(TxnRequest, nested(48))), 'none');
-  assert.match(errorOf(TxnRequest, encode(TxnRequest, nested(50))), /recursion limit/);
+  decodeRequest(TxnRequest, encode(TxnRequest, nested(48)));
+  assert.match(faultIn(TxnRequest, encode(TxnRequest, nested(50))), /recursion limit/);
 });
 
 test('a request cannot consist of a million objects, but of the largest transaction', () => {
   const empty = Buffer.alloc(2_000_000, '0a00', 'hex');
-  assert.is(errorOf(TxnRequest, empty), 'it has too many fields');
+  assert.is(faultIn(TxnRequest, empty), 'it has too many fields');
   const key = Buffer.from('key');
   const get = { key, end: key, limit: 1, revision: 1, sortBy: 'mod', descending: true };
   const success = Array(txnOpsMax).fill({ op: { $case: 'get', value: get } });
-  assert.is(errorOf(v1.TxnRequest, encode(v1.TxnRequest, { success })), 'none');
+  decodeRequest(v1.TxnRequest, encode(v1.TxnRequest, { success }));
 });
 
 test('a message that cannot be encoded leaves nothing in the next one', () => {
@@ -64,9 +59,9 @@ test('a message that cannot be encoded leaves nothing in the next one', () => {
 
 test('the items of packed lists count as fields', () => {
   const leases = encode(v1.RenewLeasesRequest, { leases: Array(400_000).fill('1') });
-  assert.is(errorOf(v1.RenewLeasesRequest, leases), 'it has too many fields');
+  assert.is(faultIn(v1.RenewLeasesRequest, leases), 'it has too many fields');
   const seqs = encode(v1.RetryRequest, { seqs: Array(400_000).fill(1) });
-  assert.is(errorOf(v1.RetryRequest, seqs), 'it has too many fields');
+  assert.is(faultIn(v1.RetryRequest, seqs), 'it has too many fields');
 });
 
 test.run();

@@ -24,6 +24,7 @@ import {
   writeNewSecret,
 } from '../../../src/transport/network/secret-file.ts';
 import { root, testWith } from '../../requirements.ts';
+import { thrownBy } from '../../support/caught-errors.ts';
 
 const key = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;
 
@@ -36,15 +37,6 @@ function inDirectory(work: (directory: string) => void): void {
   }
 }
 
-function error(work: () => unknown): string {
-  try {
-    work();
-  } catch (error) {
-    return (error as Error).message;
-  }
-  return 'nothing was rejected';
-}
-
 testWith(root)('a file that this user may not read names the user and the remedy', () => {
   inDirectory((directory) => {
     const file = path.join(directory, 'secret.key');
@@ -53,8 +45,8 @@ testWith(root)('a file that this user may not read names the user and the remedy
     process.seteuid?.(1000);
     const config = readConfig({ flags: { config: file }, environment: {} });
     const reported = [
-      error(() => readSecretFile(file)),
-      error(() => checked('key-file', () => fs.readFileSync(file))),
+      thrownBy(() => readSecretFile(file)).message,
+      thrownBy(() => checked('key-file', () => fs.readFileSync(file))).message,
       ...(config.ok ? ['accepted'] : config.errors.slice(0, 1)),
     ];
     process.seteuid?.(0);
@@ -71,13 +63,10 @@ test('a new secret is for its owner alone, and never takes the place of another'
     assert.is(fs.statSync(file).mode & 0o777, 0o600);
     assert.is(secretIds(file).length, 1);
     const before = readSecretFile(file);
-    assert.match(
-      error(() => writeNewSecret(file)),
-      /secret\.key is there already/,
-    );
+    assert.match(thrownBy(() => writeNewSecret(file)).message, /secret\.key is there already/);
     assert.is(readSecretFile(file), before);
     assert.match(
-      error(() => writeNewSecret(path.join(directory, 'no', 'such'))),
+      thrownBy(() => writeNewSecret(path.join(directory, 'no', 'such'))).message,
       /cannot be written: ENOENT/,
     );
   });
@@ -89,7 +78,7 @@ test('a file of ours that others may read or write is rejected, with the way to 
     fs.writeFileSync(file, key);
     for (const mode of [0o644, 0o640, 0o604, 0o620, 0o601, 0o660]) {
       fs.chmodSync(file, mode);
-      const reported = error(() => readSecretFile(file));
+      const reported = thrownBy(() => readSecretFile(file)).message;
       const shown = `0${mode.toString(8)}`;
       assert.ok(reported.includes(`(mode ${shown}): chmod 600 ${file}`), reported);
     }
@@ -126,7 +115,7 @@ test('what is no secret is one line that names the file and shows nothing of it'
     ];
     fs.chmodSync(directory, 0o700);
     for (const [file, expected] of rows) {
-      const reported = error(() => readSecretFile(file));
+      const reported = thrownBy(() => readSecretFile(file)).message;
       assert.match(reported, expected);
       assert.not.match(reported, /hunter2|abab|\n/);
     }

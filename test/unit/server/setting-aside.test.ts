@@ -7,7 +7,6 @@ import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Clock } from '../../../src/base/clock.ts';
-import { QuorateError } from '../../../src/base/errors.ts';
 import type { Usage } from '../../../src/base/metrics/usage.ts';
 import { nodeClock } from '../../../src/base/node-clock.ts';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
@@ -17,6 +16,7 @@ import {
   openDataDirectory,
 } from '../../../src/server/data-directory/data-directory.ts';
 import { type ServerRun, type ServerRunEnd, Supervisor } from '../../../src/server/supervisor.ts';
+import { errorOf } from '../../support/caught-errors.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
 import { EventLog } from '../../support/storage/wal-fixture.ts';
 
@@ -90,9 +90,7 @@ test('a directory that is marked is opened for nobody until it is set aside', ()
   }));
 
 async function assertMarked(directory: OpenDirectory): Promise<void> {
-  const fault = await directory.openLog(place).catch((error: unknown) => error);
-  assert.instance(fault, QuorateError);
-  const { code, message } = fault as QuorateError;
+  const { code, message } = await errorOf(directory.openLog(place));
   assert.is(code, 'DAMAGED');
   assert.match(message, /its state differs; move the directory away/);
 }

@@ -11,7 +11,7 @@ import { createTransport } from '../../../src/transport/libp2p/connections/libp2
 import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.ts';
 import type { ClientStream, Transport } from '../../../src/transport/transport.ts';
 import { ipv6, testWith } from '../../requirements.ts';
-import { rejection } from '../../support/transport/contract-world.ts';
+import { rejectionOf } from '../../support/caught-errors.ts';
 import { CollectedLog, Owner, realClock, within } from '../../support/transport/transport-world.ts';
 
 setFlagsFromString('--expose-gc');
@@ -75,12 +75,12 @@ test('of two connections that were dialled at once, one is left after a while', 
 test('a name that does not resolve and a host that is not ours are said in one line', async () => {
   const { transport } = await start('127.0.0.1');
   for (const address of ['does-not-exist.invalid:1', 'nonsense']) {
-    const error = await rejection(transport.probe(address, AbortSignal.timeout(4000)));
+    const error = await rejectionOf(transport.probe(address, AbortSignal.timeout(4000)));
     assert.match(error.message, /does not resolve|bad address|no answer/);
     assert.not.match(error.message, /\n/);
   }
   await within(transport.stop(), 'stop');
-  const error = await rejection(start('192.0.2.200'));
+  const error = await rejectionOf(start('192.0.2.200'));
   assert.match(error.message, /no such address/);
 });
 

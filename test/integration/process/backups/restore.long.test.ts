@@ -10,13 +10,13 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/connect.ts';
 import { terminal, testWith } from '../../../requirements.ts';
 import { assertLines, quorateOnTerminal } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import { freePort } from '../../../support/process/free-port.ts';
 import { statusAt } from '../../../support/process/servers.ts';
 import { createTestServer } from '../../../support/server/test-server.ts';
@@ -93,12 +93,11 @@ test("a snapshot that is restored on each member with etcd's flags gives one clu
 
 /** Waits until the server is in a cluster that tolerates a failure. @returns its id */
 async function clusterOfThreeAt(address: string): Promise<string | null> {
-  // Nothing announces what another process thinks.
-  for (const end = Date.now() + 90_000; ; await pause(100)) {
+  const ask = async () => {
     const status = await statusAt(address).catch(() => null);
-    if (status?.faultTolerance === 1) return status.clusterId;
-    assert.ok(Date.now() < end, `${address}: ${JSON.stringify(status)}`);
-  }
+    return status?.faultTolerance === 1 && status;
+  };
+  return (await eventually(`three servers at ${address}`, ask, 90_000)).clusterId;
 }
 
 test('a backup goes to standard output, and is verified and restored from standard input', () => {

@@ -13,6 +13,7 @@ import * as assert from 'uvu/assert';
 import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import { failureText, GrpcClient } from '../../../support/api/grpc-client.ts';
 import { EtcdClient } from '../../../support/etcd/etcd-client.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import { freePort } from '../../../support/process/free-port.ts';
 import { within } from '../../../support/process/servers.ts';
 
@@ -70,20 +71,15 @@ class Member {
 
 const members: Member[] = [];
 
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const giveUpAt = Date.now() + 60_000;
-  while (!(await holds())) {
-    if (Date.now() > giveUpAt)
-      throw new Error(`${what}: ${members.map(({ log }) => log.slice(-999))}`);
-    // Nothing announces what another process thinks.
-    await new Promise((wake) => setTimeout(wake, 50));
-  }
+/** Names a state in an error, with the end of each member's log. */
+function withLogs(what: string): () => string {
+  return () => `${members.map(({ log }) => log.slice(-999))}\n${what}`;
 }
 
 /** Waits until all three are ready and have one leader. @returns the leader, then the others */
 async function roles(): Promise<readonly [Member, Member, Member]> {
   let leader = '';
-  await until('a whole cluster', async () => {
+  await eventually(withLogs('a whole cluster'), async () => {
     // A server that has not caught up may still send its clients away (docs/adr/0025).
     const ready = await Promise.all(
       members.map(({ address }) => fetch(`http://${address}/readyz`)),
@@ -190,7 +186,10 @@ async function remove(at: Member, ID: string, member: Member): Promise<void> {
 
 test('a dead member is replaced as in etcd: remove, add, start, promote', async () => {
   const [leader, follower, dead] = await roles();
-  await until('client URLs', async () => (await listAt(follower)) === expectedList());
+  await eventually(
+    withLogs('client URLs'),
+    async () => (await listAt(follower)) === expectedList(),
+  );
   const change = (what: string, body: object) => follower.post(`/v3/cluster/member/${what}`, body);
   const deadId = await idOf(dead);
   await dead.end('SIGKILL');
@@ -213,11 +212,19 @@ test('a dead member is replaced as in etcd: remove, add, start, promote', async 
 
   members.push(added);
   await added.start('existing');
-  await until('a learner', async () => (await listAt(leader)) === expectedList(added));
-  await until('its status', async () => (await added.post('/v3/maintenance/status')).isLearner);
+  await eventually(
+    withLogs('a learner'),
+    async () => (await listAt(leader)) === expectedList(added),
+  );
+  await eventually(
+    withLogs('its status'),
+    async () => (await added.post('/v3/maintenance/status')).isLearner,
+  );
   const promoted = await change('promote', { ID });
   assert.equal([promoted.header !== undefined, promoted.members?.length], [true, 3]);
-  await until('the line for scripts', async () => added.log.includes('ready to serve client'));
+  await eventually(withLogs('the line for scripts'), async () =>
+    added.log.includes('ready to serve client'),
+  );
   assert.match((await change('promote', { ID })).message, /can only promote a learner member$/);
   assert.equal([await listAt(added), await idOf(added)], [expectedList(), ID]);
 });

@@ -7,9 +7,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../../src/base/errors.ts';
 import type { Client } from '../../../../src/client/client.ts';
 import type { ReadOptions } from '../../../../src/client/types/calls.ts';
+import { errorOf } from '../../../support/caught-errors.ts';
 import { assertLines, quorate } from '../../../support/process/commands.ts';
 import { Servers } from '../../../support/process/servers.ts';
 
@@ -25,16 +25,6 @@ test.after(() => servers.stopAll());
 async function texts(client: Client, options: ReadOptions): Promise<string[]> {
   const { records } = await client.read({ limit: 10_000, ...options });
   return records.map(({ data }) => Buffer.from(data).toString());
-}
-
-/** What a rejected call rejects with. */
-async function errorOf(call: Promise<unknown>): Promise<QuorateError> {
-  const error = await call.then(
-    () => null,
-    (reason: unknown) => reason,
-  );
-  assert.instance(error, QuorateError);
-  return error as QuorateError;
 }
 
 test('reading below a trim, from a time, backwards, over a restart of all', async () => {

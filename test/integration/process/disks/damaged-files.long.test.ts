@@ -11,12 +11,12 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../../src/base/errors.ts';
 import { recordBytesMaxDefault } from '../../../../src/base/limits.ts';
 import type { Client } from '../../../../src/client/client.ts';
 import { sectorBytes } from '../../../../src/storage/segments/segment-header.ts';
 import { endOfNonZero } from '../../../../src/storage/segments/segment-scan.ts';
 import { sample } from '../../../soak.ts';
+import { errorOf } from '../../../support/caught-errors.ts';
 import { assertLines, quorate } from '../../../support/process/commands.ts';
 import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
@@ -144,7 +144,7 @@ test('records at the limit pass, one byte more is rejected; a restart has them a
         () => client.appendBatch(['', `${record}x`]),
         () => client.put('value', `${record}x`),
       ]) {
-        const error = await failureOf(rejected());
+        const error = await errorOf(rejected());
         assert.is(error.code, 'TOO_LARGE', String(error));
         assert.match(error.message, new RegExp(`${limit + 1} bytes; .*at most ${limit}`));
       }
@@ -173,15 +173,6 @@ async function append(client: Client, expected: string[], count: number): Promis
     await client.append(record);
     expected.push(record);
   }
-}
-
-async function failureOf(work: Promise<unknown>): Promise<QuorateError> {
-  const failure = await work.then(
-    () => null,
-    (error: QuorateError) => error,
-  );
-  if (failure === null) throw new Error('it should have been rejected');
-  return failure;
 }
 
 function logOf(server: ServerProcess): string {

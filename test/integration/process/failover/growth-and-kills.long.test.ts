@@ -8,6 +8,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { sample } from '../../../soak.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import { recordsAt, Servers } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
@@ -119,11 +120,8 @@ function range(from: number, count: number): number[] {
 
 /** Waits until so many records are acknowledged. */
 async function progressed(acknowledged: readonly string[], count: number): Promise<void> {
-  const giveUpAt = Date.now() + 20_000;
-  while (acknowledged.length < count) {
-    if (Date.now() > giveUpAt) throw new Error(`no progress beyond ${acknowledged.length}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+  const what = () => `progress beyond ${acknowledged.length}`;
+  await eventually(what, () => acknowledged.length >= count, 20_000, 10);
 }
 
 test.run();

@@ -8,24 +8,15 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freePort } from '../../../support/process/free-port.ts';
-import { recordsAt, Servers, statusAt } from '../../../support/process/servers.ts';
+import { recordsAt, statusAt, withServers } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 const created = 'created a new, empty cluster';
 const gaveUp = 'giving up the unused cluster, because this server has peers';
 const waiting = 'not in a cluster yet; still looking';
 
-async function withServers(run: (servers: Servers) => Promise<void>): Promise<void> {
-  const servers = new Servers(quick);
-  try {
-    await run(servers);
-  } finally {
-    await servers.stopAll();
-  }
-}
-
 test('they create one cluster, and each is ready before the next one starts', () =>
-  withServers(async (servers) => {
+  withServers(quick, async (servers) => {
     for (const name of ['a', 'b', 'c']) await servers.place(name);
     const peers = servers.all.map(({ address }) => address);
     for (const server of servers.all.slice(0, 2)) {
@@ -40,7 +31,7 @@ test('they create one cluster, and each is ready before the next one starts', ()
   }));
 
 test('unused clusters wait for the server with the data, which was killed after a write', () =>
-  withServers(async (servers) => {
+  withServers(quick, async (servers) => {
     const flags = ['--history-mib', '100'];
     const owner = await servers.add('a', { flags });
     await (await servers.client()).append('kept');
@@ -63,7 +54,7 @@ test('unused clusters wait for the server with the data, which was killed after 
   }));
 
 test('a server keeps its unused cluster with --leader, or if it is its only peer', () =>
-  withServers(async (servers) => {
+  withServers(quick, async (servers) => {
     const server = await servers.add('a');
     const { clusterId } = await statusAt(server.address);
     assert.ok(clusterId);
@@ -88,7 +79,7 @@ const obstacles: readonly (readonly [string, (peers: string) => readonly string[
 
 for (const [what, flagsOf] of obstacles) {
   test(`${what} keeps two servers from creating a cluster`, () =>
-    withServers(async (servers) => {
+    withServers(quick, async (servers) => {
       const [one, two] = [await servers.place('a'), await servers.place('b')];
       const peers = [one.address, two.address];
       await two.start({ peers, flags: flagsOf(peers.join()) });

@@ -16,12 +16,14 @@ import { connect } from '../../../../src/client/connect.ts';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
 import { namespaces, root, testWith } from '../../../requirements.ts';
 import { assertLines, quorate } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import { Running } from '../../../support/process/running.ts';
 import {
   recordsAt,
   type ServerProcess,
-  Servers,
+  type Servers,
   within,
+  withServers,
 } from '../../../support/process/servers.ts';
 
 const project = fileURLToPath(new URL('../../../..', import.meta.url));
@@ -29,31 +31,12 @@ const program = join(project, 'bin/quorate.js');
 const quick = ['--stabilisation', '300'];
 const isolation = ['--pid', '--mount-proc', '--fork', '--kill-child'];
 
-function withServers(body: (servers: Servers) => Promise<void>): () => Promise<void> {
-  return async () => {
-    const servers = new Servers(quick);
-    try {
-      await body(servers);
-    } finally {
-      await servers.stopAll();
-    }
-  };
-}
-
-/** Polls, because the directories that would have to be watched do not exist yet. */
-async function until(what: string, isReached: () => boolean): Promise<void> {
-  for (const end = Date.now() + 60_000; !isReached(); await pause(1)) {
-    assert.ok(Date.now() < end, `${what}: not within a minute`);
-  }
-}
-
 function namesIn(directory: string): readonly string[] {
   return fs.existsSync(directory) ? fs.readdirSync(directory) : [];
 }
 
-test(
-  'a server that is killed again and again while it joins becomes one member',
-  withServers(async (servers) => {
+test('a server that is killed again and again while it joins becomes one member', () =>
+  withServers(quick, async (servers) => {
     for (const name of ['server1', 'server2', 'server3']) await servers.add(name);
     await servers.untilVoters(3);
     const client = await servers.client();
@@ -62,7 +45,7 @@ test(
     const newcomer = await servers.place('server4');
     for (const name of ['lock', 'identity.json']) {
       newcomer.launch({ peers, flags: quick });
-      await until(name, () => namesIn(newcomer.data).includes(name));
+      await eventually(name, () => namesIn(newcomer.data).includes(name), 60_000, 1);
       await newcomer.kill();
     }
     // Each start gets a little further than the one before.
@@ -86,12 +69,10 @@ test(
     for (const { address } of servers.all) {
       assert.equal(await recordsAt(address), ['before', 'after'], address);
     }
-  }),
-);
+  }));
 
-test(
-  'a server that loads a large snapshot stops at once, and loads it at its next start',
-  withServers(async (servers) => {
+test('a server that loads a large snapshot stops at once, and loads it at its next start', () =>
+  withServers(quick, async (servers) => {
     const flags = ['--snapshot-entries', '50', '--catch-up-bytes', '0', '--log-level', 'debug'];
     const leader = await servers.add('server1', { flags });
     const client = await servers.client({ timeoutMillis: 60_000 });
@@ -100,43 +81,42 @@ test(
     await leader.says('log compacted', { millis: 60_000 });
     const newcomer = await servers.add('server2');
     const snapshots = (): readonly string[] => namesIn(join(newcomer.data, 'snapshots'));
-    await until('the installation', () => snapshots().length > 0);
+    await eventually('the installation', () => snapshots().length > 0, 60_000, 1);
     assert.is(await newcomer.stop(), 0, newcomer.tail());
     assert.is(snapshots().length, 1, 'it has waited until the snapshot was loaded');
     await servers.start(newcomer);
     const reader = await connect({ targets: [newcomer.address], preferLeader: false });
     const found = await reader.get('key/299').finally(() => reader.close());
     assert.is(found?.value.length, value.length);
-  }),
-);
+  }));
 
 testWith(root, namespaces(...isolation))(
   'the first process of a container is not kept out by a lock with its own process id',
-  withServers(async (servers) => {
-    const words = ['unshare', ...isolation];
-    const server = await servers.place('server1', { ip: '127.0.0.1', words });
-    fs.mkdirSync(server.data, { mode: 0o700 });
-    // A lock file that even has the start time of the new process, as can happen after a reboot.
-    const started = '$(sed "s/.*) //" /proc/1/stat | cut -d" " -f20)';
-    const script = `printf '{"pid":1,"started":"%s"}' "${started}" >"$0" && exec "$@"`;
-    words.push('sh', '-c', script, join(server.data, 'lock'));
-    await server.start();
-    await (await servers.client()).append('before');
+  () =>
+    withServers(quick, async (servers) => {
+      const words = ['unshare', ...isolation];
+      const server = await servers.place('server1', { ip: '127.0.0.1', words });
+      fs.mkdirSync(server.data, { mode: 0o700 });
+      // A lock file that even has the start time of the new process, as can happen after a reboot.
+      const started = '$(sed "s/.*) //" /proc/1/stat | cut -d" " -f20)';
+      const script = `printf '{"pid":1,"started":"%s"}' "${started}" >"$0" && exec "$@"`;
+      words.push('sh', '-c', script, join(server.data, 'lock'));
+      await server.start();
+      await (await servers.client()).append('before');
 
-    const children = `/proc/${server.pid}/task/${server.pid}/children`;
-    const first = Number.parseInt(fs.readFileSync(children, 'utf8'), 10);
-    process.kill(first, 'SIGKILL');
-    await server.exit();
-    assert.ok(namesIn(join(server.data, 'lock')).some((name) => name.endsWith('.holder')));
-    words.splice(-4);
-    await server.start();
-    assert.equal(await recordsAt(server.address), ['before']);
-  }),
+      const children = `/proc/${server.pid}/task/${server.pid}/children`;
+      const first = Number.parseInt(fs.readFileSync(children, 'utf8'), 10);
+      process.kill(first, 'SIGKILL');
+      await server.exit();
+      assert.ok(namesIn(join(server.data, 'lock')).some((name) => name.endsWith('.holder')));
+      words.splice(-4);
+      await server.start();
+      assert.equal(await recordsAt(server.address), ['before']);
+    }),
 );
 
-test(
-  'a server whose program was deleted admits others, serves a backup and hands over',
-  withServers(async (servers) => {
+test('a server whose program was deleted admits others, serves a backup and hands over', () =>
+  withServers(quick, async (servers) => {
     const installed = join(servers.directory, 'installed');
     for (const part of ['package.json', 'bin', 'dist/program']) {
       const filter = (file: string): boolean => !file.endsWith('.map');
@@ -161,8 +141,7 @@ test(
     }
     assert.equal(await recordsAt(old.address), ['record']);
     assert.is(await old.stop(), 0, old.tail());
-  }),
-);
+  }));
 
 /** Records of 1,000 bytes. Their restore takes long enough to be interrupted. */
 const recordCount = 60_000;
@@ -178,9 +157,8 @@ async function saveLargeBackup(servers: Servers, file: string): Promise<ServerPr
   return server;
 }
 
-test(
-  'what an interrupted restore leaves is no data directory, and the errors say what to do',
-  withServers(async (servers) => {
+test('what an interrupted restore leaves is no data directory, and the errors say what to do', () =>
+  withServers(quick, async (servers) => {
     const file = join(servers.directory, 'large.backup');
     const server = await saveLargeBackup(servers, file);
     const { data, address } = server;
@@ -190,8 +168,11 @@ test(
     const stores = () => namesIn(servers.directory).filter((name) => name.includes('-store-'));
     const words = [process.execPath, program, 'snapshot', 'verify', file];
     const terminated = new Running(words, project, env);
-    await until('its store', () =>
-      stores().some((name) => namesIn(join(servers.directory, name)).length > 0),
+    await eventually(
+      'its store',
+      () => stores().some((name) => namesIn(join(servers.directory, name)).length > 0),
+      60_000,
+      1,
     ).finally(() => terminated.end('SIGTERM'));
     assert.equal([await terminated.ended, stores()], [143, []]);
     const moments = {
@@ -203,7 +184,7 @@ test(
         const what = `${signal} when ${moment}`;
         fs.rmSync(data, { recursive: true });
         const running = new Running([process.execPath, program, ...restore], project, env);
-        await until(what, isReached).finally(() => running.end(signal));
+        await eventually(what, isReached, 60_000, 1).finally(() => running.end(signal));
         assert.is.not(await within(30_000, what, running.ended), 0, what);
         const started = await quorate(['start', '--no-mdns', '--listen', address, '--data', data]);
         assert.is.not(started.code, 0, what);
@@ -216,7 +197,6 @@ test(
     assert.is(restored.code, 0, restored.err);
     await servers.start(server);
     assert.is((await (await servers.client()).append('next')).seq, recordCount + 1);
-  }),
-);
+  }));
 
 test.run();

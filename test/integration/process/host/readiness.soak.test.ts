@@ -11,7 +11,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { eventually } from '../../../support/process/eventually.ts';
 import { freePort } from '../../../support/process/free-port.ts';
-import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
+import { type ServerProcess, type Servers, withServers } from '../../../support/process/servers.ts';
 import { writeDuring } from '../steady-writer.ts';
 
 async function startUntilReady(servers: Servers, server: ServerProcess): Promise<void> {
@@ -26,15 +26,12 @@ async function startUntilReady(servers: Servers, server: ServerProcess): Promise
 }
 
 /** Starts three servers with the same command, each when the one before it is ready. */
-async function inOrderedCluster(body: (servers: Servers) => Promise<void>): Promise<void> {
-  const servers = new Servers(['--expect', '3']);
-  try {
+function inOrderedCluster(body: (servers: Servers) => Promise<void>): Promise<void> {
+  return withServers(['--expect', '3'], async (servers) => {
     for (const name of ['pod-0', 'pod-1', 'pod-2']) await servers.place(name);
     for (const server of servers.all) await startUntilReady(servers, server);
     await body(servers);
-  } finally {
-    await servers.stopAll();
-  }
+  });
 }
 
 test('a cluster comes up if each server starts only when the one before it is ready', () =>

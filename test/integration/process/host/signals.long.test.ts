@@ -331,12 +331,16 @@ function readLine(line: string): LogLine {
 
 /** Who has the lock of a data directory, as soon as someone has. */
 async function holderOf(data: string): Promise<{ readonly pid: number }> {
-  for (;;) {
-    const names = fs.existsSync(`${data}/lock`) ? fs.readdirSync(`${data}/lock`) : [];
-    const holder = names.find((name) => name.endsWith('.holder'));
-    if (holder) return JSON.parse(fs.readFileSync(`${data}/lock/${holder}`, 'utf8'));
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+  const holder = await eventually(
+    'a holder of the lock',
+    () => {
+      const names = fs.existsSync(`${data}/lock`) ? fs.readdirSync(`${data}/lock`) : [];
+      return names.find((name) => name.endsWith('.holder'));
+    },
+    60_000,
+    20,
+  );
+  return JSON.parse(fs.readFileSync(`${data}/lock/${holder}`, 'utf8'));
 }
 
 test.run();

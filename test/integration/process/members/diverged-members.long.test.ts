@@ -12,7 +12,13 @@ import { connect } from '../../../../src/client/connect.ts';
 import { quorate } from '../../../support/process/commands.ts';
 import { eventually } from '../../../support/process/eventually.ts';
 import { freePort } from '../../../support/process/free-port.ts';
-import { recordsAt, ServerProcess, Servers, statusAt } from '../../../support/process/servers.ts';
+import {
+  recordsAt,
+  ServerProcess,
+  type Servers,
+  statusAt,
+  withServers,
+} from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 
@@ -21,14 +27,12 @@ const compacting = ['--snapshot-entries', '20', '--catch-up-bytes', '0'];
 
 type Three = [ServerProcess, ServerProcess, ServerProcess];
 
-async function withThree(flags: readonly string[], use: (servers: Servers) => Promise<void>) {
-  const servers = await Servers.cluster(3, [...quick, ...flags]);
-  try {
+function withThree(flags: readonly string[], use: (servers: Servers) => Promise<void>) {
+  return withServers([...quick, ...flags], async (servers) => {
+    for (const name of ['server1', 'server2', 'server3']) await servers.add(name);
     await servers.untilVoters(3);
     await use(servers);
-  } finally {
-    await servers.stopAll();
-  }
+  });
 }
 
 function copyData({ data }: ServerProcess, to: string): void {

@@ -13,19 +13,10 @@ import { connect } from '../../../../src/client/connect.ts';
 import type { Server } from '../../../../src/server/server.ts';
 import { testWith } from '../../../requirements.ts';
 import { buildOlderVersion, history } from '../../../support/process/older-version.ts';
-import { Servers } from '../../../support/process/servers.ts';
+import { withServers } from '../../../support/process/servers.ts';
 import { createTestServer } from '../../../support/server/test-server.ts';
 
 const test = testWith();
-
-async function withServers(flags: readonly string[], work: (servers: Servers) => Promise<void>) {
-  const servers = new Servers(flags);
-  try {
-    await work(servers);
-  } finally {
-    await servers.stopAll();
-  }
-}
 
 test('embedded servers leave down to the last, which keeps the data, and all join again', () =>
   withServers([], async ({ directory }) => {

@@ -10,6 +10,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
 import { soak } from '../../../soak.ts';
+import { messageOf } from '../../../support/caught-errors.ts';
 import { freePort } from '../../../support/process/free-port.ts';
 import { recordsAt, ServerProcess, Servers, within } from '../../../support/process/servers.ts';
 
@@ -52,7 +53,10 @@ test('the leader can be removed: another leads, and writes go on', async () => {
     assert.is(await leader.exit(), 0);
     // The standby has taken its place. Of three that stay nobody may go but by force.
     await servers.untilVoters(3);
-    await assertRejects(client.removeMember((await servers.leader()).name), /the minimum is 3/);
+    assert.match(
+      await messageOf(client.removeMember((await servers.leader()).name)),
+      /the minimum is 3/,
+    );
     for (const server of servers.running) {
       assert.equal(await recordsAt(server.address), ['before', 'after']);
     }
@@ -151,7 +155,7 @@ soak('a server with a wiped directory joins as a new member and never as the old
     assert.is(new Set(namesakes.map(({ peerId }) => peerId)).size, 2);
     const old = namesakes.find(({ role }) => role === 'voter');
     assert.ok(old !== undefined);
-    await assertRejects(client.removeMember(victim.name), /are all named/);
+    assert.match(await messageOf(client.removeMember(victim.name)), /are all named/);
     await client.removeMember(String(old.memberId));
     await servers.untilVoters(3);
     assert.equal(await recordsAt(victim.address), ['one']);
@@ -173,15 +177,6 @@ async function someFollower(servers: Servers): Promise<ServerProcess> {
   const follower = servers.running.find((server) => server !== leader);
   if (follower === undefined) throw new Error('there is only the leader');
   return follower;
-}
-
-async function assertRejects(work: Promise<unknown>, pattern: RegExp): Promise<void> {
-  const failure = await work.then(
-    () => null,
-    (error: Error) => error,
-  );
-  assert.ok(failure !== null, 'it should have been rejected');
-  assert.match(failure.message, pattern);
 }
 
 test.run();

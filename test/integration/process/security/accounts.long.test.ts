@@ -9,7 +9,12 @@ import { linux, namespaces, root, testWith, tool } from '../../../requirements.t
 import { clientDoors, libraryResult, openDoors } from '../../../support/access/doors.ts';
 import { freePort } from '../../../support/process/free-port.ts';
 import { Running } from '../../../support/process/running.ts';
-import { type Host, Servers, type StartOptions } from '../../../support/process/servers.ts';
+import {
+  type Host,
+  type Servers,
+  type StartOptions,
+  withServers,
+} from '../../../support/process/servers.ts';
 import { EtcdMember } from '../etcd-member.ts';
 
 const test = testWith(root, linux, tool('setpriv', 'system'));
@@ -27,10 +32,12 @@ async function as<T>(uid: number, work: () => Promise<T>): Promise<T> {
   return work().finally(() => process.seteuid?.(0));
 }
 
-async function withServers(use: (servers: Servers) => Promise<void>): Promise<void> {
-  const servers = new Servers();
-  chmodSync(servers.directory, 0o777);
-  await use(servers).finally(() => servers.stopAll());
+/** Lets the servers of every account create their directories. */
+function withOpenDirectory(use: (servers: Servers) => Promise<void>): Promise<void> {
+  return withServers([], (servers) => {
+    chmodSync(servers.directory, 0o777);
+    return use(servers);
+  });
 }
 
 async function start(servers: Servers, host: Host, options: StartOptions = {}) {
@@ -39,7 +46,7 @@ async function start(servers: Servers, host: Host, options: StartOptions = {}) {
 }
 
 test('a server serves root, its own account and the named ones, and no other', () =>
-  withServers(async (servers) => {
+  withOpenDirectory(async (servers) => {
     const flags = ['--local-accounts', `${friend}`];
     const { address } = await start(servers, account(own), { flags });
     for (const uid of [0, own, friend]) {
@@ -51,14 +58,14 @@ test('a server serves root, its own account and the named ones, and no other', (
   }));
 
 test('an open server serves every account', () =>
-  withServers(async (servers) => {
+  withOpenDirectory(async (servers) => {
     const { address } = await start(servers, account(own), { flags: ['--open'] });
     assert.is(await libraryResult(address), 'served');
     assert.equal(await as(other, () => openDoors(address)), clientDoors);
   }));
 
 test('quorate etcd serves every account at its client URL, but not at its peer port', () =>
-  withServers(async (servers) => {
+  withOpenDirectory(async (servers) => {
     const member = await EtcdMember.place(servers, 'm1', account(own));
     await member.start();
     await member.untilServing();
@@ -68,7 +75,7 @@ test('quorate etcd serves every account at its client URL, but not at its peer p
   }));
 
 test('servers of two accounts form a cluster only if each admits the other', () =>
-  withServers(async (servers) => {
+  withOpenDirectory(async (servers) => {
     const first = await start(servers, account(own), { flags: ['--local-accounts', `${friend}`] });
     const joining = (uid: number, flags: string[]) =>
       start(servers, account(uid), { peers: [first.address], flags });
@@ -90,7 +97,7 @@ test('servers of two accounts form a cluster only if each admits the other', () 
 const inNamespace = testWith(root, linux, namespaces('--user', '--map-user=65534'));
 
 inNamespace('in a user namespace, the accounts that look like nobody are not served', () =>
-  withServers(async (servers) => {
+  withOpenDirectory(async (servers) => {
     const host = (map: string): Host => ({ ip: '127.0.0.1', words: ['unshare', '--user', map] });
     const { address } = await start(servers, host('--map-root-user'));
     assert.is(await libraryResult(address), 'served');

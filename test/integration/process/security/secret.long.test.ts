@@ -16,6 +16,7 @@ import { readSecretFile, writeNewSecret } from '../../../../src/transport/networ
 import { terminal, testWith } from '../../../requirements.ts';
 import { soak } from '../../../soak.ts';
 import { assertLines, quorate, quorateOnTerminal } from '../../../support/process/commands.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '200'];
@@ -33,20 +34,8 @@ async function closedClient(servers: Servers, secretFile: string): Promise<Clien
   return connect({ targets, timeoutMillis: 15_000, secret: readSecretFile(secretFile) });
 }
 
-/** Waits until a client of the closed cluster sees what is wanted. */
-async function until(
-  client: Client,
-  what: string,
-  wanted: (status: ClusterStatus) => boolean,
-): Promise<void> {
-  const giveUpAt = Date.now() + 60_000;
-  while (Date.now() < giveUpAt) {
-    const status = await client.status().catch(() => null);
-    if (status !== null && wanted(status)) return;
-    // Nothing announces what another process thinks: polling is all there is.
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-  throw new Error(`${what}: not within a minute`);
+function untilStatus(client: Client, what: string, wanted: (status: ClusterStatus) => boolean) {
+  return eventually(what, () => client.status().then(wanted, () => false));
 }
 
 const threeVote = ({ leader, joint, members }: ClusterStatus): boolean =>
@@ -67,7 +56,7 @@ test('a closed cluster serves who has the secret, and tells the others in one li
     assert.match(JSON.stringify(reported['secretIds']), /^\["[0-9a-f]{16}"\]$/);
     const client = await closedClient(servers, secretFile);
     assert.is((await client.append('a')).seq, 1);
-    await until(client, 'both', ({ members }) => members.length === 2);
+    await untilStatus(client, 'both', ({ members }) => members.length === 2);
     await client.close();
 
     const target = ['-t', first.address, '--timeout', '4s'];
@@ -163,7 +152,7 @@ soak('the key is changed by rolling restarts, under load, and nothing is lost', 
     const targets = servers.all.map(({ address }) => address);
     const options = { targets, timeoutMillis: 15_000 };
     let watcher = await connect({ ...options, secret: oldKey });
-    await until(watcher, 'three voters', threeVote);
+    await untilStatus(watcher, 'three voters', threeVote);
     // It knows the old key alone until the last step, when it could not stay.
     const writer = await connect({ ...options, secret: oldKey });
     const writing = write(writer);
@@ -179,7 +168,7 @@ soak('the key is changed by rolling restarts, under load, and nothing is lost', 
       for (const server of servers.all as ServerProcess[]) {
         assert.is(await server.stop(), 0);
         await servers.start(server, closed);
-        await until(watcher, `three voters after ${server.name}`, threeVote);
+        await untilStatus(watcher, `three voters after ${server.name}`, threeVote);
       }
     }
     assert.ok(acknowledged.length > 20, `only ${acknowledged.length} records were written`);

@@ -25,7 +25,12 @@ import { u32 } from '../../../support/api/http2-frames.ts';
 import { changeAuth } from '../../../support/client/auth-changes.ts';
 import { AuthClient } from '../../../support/etcd/auth-client.ts';
 import { quorate } from '../../../support/process/commands.ts';
-import { type ServerProcess, Servers, within } from '../../../support/process/servers.ts';
+import {
+  type ServerProcess,
+  type Servers,
+  within,
+  withServers,
+} from '../../../support/process/servers.ts';
 import { ZkClient } from '../../../support/zookeeper/zk-client.ts';
 import { sendHttp } from '../every-request.ts';
 
@@ -33,17 +38,7 @@ const test = testWith(linux);
 
 const heapOf = (mebibytes: number) => ({ NODE_OPTIONS: `--max-old-space-size=${mebibytes}` });
 
-async function withServers(run: (servers: Servers) => Promise<void>): Promise<void> {
-  const servers = new Servers(['--bcrypt-cost', '4', '--stabilisation', '300']);
-  try {
-    await run(servers);
-  } catch (error) {
-    for (const server of servers.all) console.log(server.tail());
-    throw error;
-  } finally {
-    await servers.stopAll();
-  }
-}
+const quick = ['--bcrypt-cost', '4', '--stabilisation', '300'];
 
 /** @returns the file with the secret of the cluster */
 function secretFileOf({ directory }: Servers): string {
@@ -56,7 +51,7 @@ function logIn({ address }: ServerProcess, user: string) {
 }
 
 test('1,500 sessions without a login claim long Cyrillic names, and a small heap lasts', () =>
-  withServers(async (servers) => {
+  withServers(quick, async (servers) => {
     const options = { environment: heapOf(128), flags: ['--zookeeper-timeout-max', '600s'] };
     const server = await servers.add('server1', options);
     await servers.leader();
@@ -103,7 +98,7 @@ test('1,500 sessions without a login claim long Cyrillic names, and a small heap
   }));
 
 test('small calls without a login that unpack to a million records are rejected', () =>
-  withServers(async (servers) => {
+  withServers(quick, async (servers) => {
     const secretFile = secretFileOf(servers);
     const options = { environment: heapOf(256), flags: ['--secret-file', secretFile] };
     const server = await servers.add('server1', options);
@@ -136,7 +131,7 @@ test('small calls without a login that unpack to a million records are rejected'
   }));
 
 test("the replies to a user's idempotent writes stay within her limit, and others write", () =>
-  withServers(async (servers) => {
+  withServers(quick, async (servers) => {
     const flags = ['--state-bytes-max', '50000000', '--secret-file', secretFileOf(servers)];
     const server = await servers.add('server1', { flags });
     await using operator = await connect({ targets: [server.address], secret });
@@ -184,7 +179,7 @@ async function shownBy({ address }: ServerProcess): Promise<readonly string[]> {
 }
 
 test('after a power cut, a lone server whose checkpoint has no users shows nothing', () =>
-  withServers(async (servers) => {
+  withServers(quick, async (servers) => {
     const options = { flags: ['--snapshot-entries', '100', '--log-level', 'debug'] };
     for (const name of ['a', 'b', 'c']) await servers.add(name, options);
     await servers.untilVoters(3);

@@ -6,8 +6,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createClientDialer } from '../../../../src/client/connection/client-dialer.ts';
 import type { ClientStream } from '../../../../src/transport/transport.ts';
+import { rejectionOf } from '../../../support/caught-errors.ts';
 import { freePort } from '../../../support/process/free-port.ts';
-import { quick, rejection } from '../../../support/transport/contract-world.ts';
+import { quick } from '../../../support/transport/contract-world.ts';
 import { type Server, startServer } from '../../../support/transport/hostile-world.ts';
 import { bytes, realClock, text, within } from '../../../support/transport/transport-world.ts';
 
@@ -111,7 +112,7 @@ test(
 
 test('a dial where nobody listens rejects in one line', async () => {
   const dialer = createClientDialer({}, { clock: realClock });
-  const error = await rejection(dialer.dial(`127.0.0.1:${await freePort()}`, quick()));
+  const error = await rejectionOf(dialer.dial(`127.0.0.1:${await freePort()}`, quick()));
   assert.match(error.message, /refused/);
   assert.not.match(error.message, /\n/);
 });

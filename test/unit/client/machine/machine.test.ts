@@ -11,10 +11,11 @@ import { Snapshots } from '../../../../src/client/machine/snapshots.ts';
 import { until } from '../../../../src/client/support/abort.ts';
 import type { MachineOptions } from '../../../../src/client/types/machine-shapes.ts';
 import { type Command, operationsOf } from '../../../../src/state/commands/commands.ts';
+import { errorOf } from '../../../support/caught-errors.ts';
 import { MemoryBackup } from '../../../support/client/memory-backup.ts';
 import { MemoryCluster } from '../../../support/client/memory-cluster.ts';
 import { pinnedClient } from '../../../support/client/pinned-client.ts';
-import { error, errorOf, world } from '../../../support/client/world.ts';
+import { error, world } from '../../../support/client/world.ts';
 
 const names = streamsOf('list');
 

@@ -11,8 +11,9 @@ import type {
   ShardLock,
   ShardsOptions,
 } from '../../../../src/client/types/shard-shapes.ts';
+import { errorOf } from '../../../support/caught-errors.ts';
 import { pinnedClient } from '../../../support/client/pinned-client.ts';
-import { errorOf, world } from '../../../support/client/world.ts';
+import { world } from '../../../support/client/world.ts';
 
 /** Participants with a server each. A shard with two valid locks fails the test. */
 function stage(count: number) {

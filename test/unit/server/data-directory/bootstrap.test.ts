@@ -20,6 +20,7 @@ import {
 } from '../../../../src/server/data-directory/data-directory.ts';
 import type { DiskError } from '../../../../src/storage/disk/disk.ts';
 import { inspectDirectory } from '../../../../src/tools/verify/inspect.ts';
+import { messageOf } from '../../../support/caught-errors.ts';
 import { withDirectory } from '../../../support/server/with-directory.ts';
 import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
@@ -48,22 +49,17 @@ async function sign(directory: string): Promise<SignedBootstrap> {
   return signed;
 }
 
-/** The message of a rejected opening. */
-async function error(directory: string, name: string, cluster: string): Promise<string> {
-  return open(directory, name, cluster).then(
-    () => assert.unreachable('it opened'),
-    (error: Error) => error.message,
-  ) as Promise<string>;
-}
-
 test('what is signed comes back, and binds the directory to its name and its cluster', () =>
   withDirectory(async (directory) => {
     const signed = await sign(directory);
     const location = await open(directory);
     assert.equal(location.signed, signed);
     await location.close();
-    assert.match(await error(directory, 'x', 'test'), /was used by server "a", not "x"/);
-    assert.match(await error(directory, 'a', 'x'), /was used to create cluster "test", not "x"/);
+    assert.match(await messageOf(open(directory, 'x', 'test')), /was used by server "a", not "x"/);
+    assert.match(
+      await messageOf(open(directory, 'a', 'x')),
+      /was used to create cluster "test", not "x"/,
+    );
   }));
 
 test('a new incarnation makes it void, and only then may the directory have another name', () =>
@@ -91,7 +87,7 @@ test('a damaged file is rejected, with what to do', () =>
   withDirectory(async (directory) => {
     await sign(directory);
     fs.truncateSync(`${directory}/bootstrap.json`, 20);
-    const message = await error(directory, 'a', 'test');
+    const message = await messageOf(open(directory, 'a', 'test'));
     assert.match(
       message,
       /bootstrap\.json: damaged; move the directory away and start this server again/,

@@ -13,6 +13,7 @@ import {
   type OpenDirectory,
   openDataDirectory,
 } from '../../../../src/server/data-directory/data-directory.ts';
+import { messageOf } from '../../../support/caught-errors.ts';
 import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 const reason =
@@ -40,20 +41,11 @@ function open(directory: string): Promise<OpenDirectory> {
   return openDataDirectory({ path: directory, serverName: 'c', clusterName: 'test' }, deps);
 }
 
-async function fault(directory: string): Promise<string> {
-  try {
-    await (await open(directory)).close();
-  } catch (error) {
-    return (error as Error).message;
-  }
-  return 'it was opened';
-}
-
 test('a directory that is marked is not opened, and says why and what to do in one line', () =>
   withDirectory(async (directory, incarnation, mark) => {
     markCopied(directory, { incarnation, time, reason }, new EventLog());
     for (let again = 0; again < 2; again++) {
-      const reported = await fault(directory);
+      const reported = await messageOf(open(directory));
       for (const part of [
         directory,
         reason,
@@ -66,21 +58,21 @@ test('a directory that is marked is not opened, and says why and what to do in o
       assert.not.match(reported, /\n/);
     }
     fs.rmSync(mark);
-    assert.is(await fault(directory), 'it was opened');
+    await (await open(directory)).close();
   }));
 
 test('a mark of an incarnation that is gone is void', () =>
   withDirectory(async (directory, incarnation, mark) => {
     markCopied(directory, { incarnation: `${incarnation}0`, time, reason }, new EventLog());
     assert.ok(fs.existsSync(mark));
-    assert.is(await fault(directory), 'it was opened');
+    await (await open(directory)).close();
   }));
 
 test('a mark that does not read keeps the directory closed', () =>
   withDirectory(async (directory, incarnation, mark) => {
     for (const text of ['', '{', 'null', '[]', `{"incarnation":"${incarnation}"}`]) {
       fs.writeFileSync(mark, text);
-      assert.match(await fault(directory), /was in use \(/, text);
+      assert.match(await messageOf(open(directory)), /was in use \(/, text);
     }
   }));
 

@@ -18,8 +18,8 @@ import {
 import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.ts';
 import { FairQueue } from '../../../../src/transport/port/fair-queue.ts';
 import { type Protocol, protocolOf } from '../../../../src/transport/port/new-connection.ts';
+import { rejectionOf } from '../../../support/caught-errors.ts';
 import { freePort } from '../../../support/process/free-port.ts';
-import { rejection } from '../../../support/transport/contract-world.ts';
 import { besiege, type Server, startServer } from '../../../support/transport/hostile-world.ts';
 import { realClock, within } from '../../../support/transport/transport-world.ts';
 
@@ -201,7 +201,7 @@ test('a client does not accept a certificate instead of the key', async () => {
     const dialer = createClientDialer({ secret: mine }, { clock: realClock });
     const dial = dialer.dial(`127.0.0.1:${port}`, AbortSignal.timeout(4000));
     process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0';
-    const error = await rejection(dial).finally(() => {
+    const error = await rejectionOf(dial).finally(() => {
       delete process.env['NODE_TLS_REJECT_UNAUTHORIZED'];
       return dialer.stop();
     });

@@ -14,9 +14,9 @@ import { tryWriting, writeOnce } from '../../../../../src/tools/backup/continuou
 import { temporaryPath } from '../../../../../src/tools/temporary-path.ts';
 import { openssl, testWith } from '../../../../requirements.ts';
 import { type Call, faults, OddS3 } from '../../../../support/backup/odd-s3.ts';
+import { messageOf } from '../../../../support/caught-errors.ts';
 
 const point = { index: 1, revision: 1, timeMillis: 0 };
-const messageOf = (work: Promise<unknown>) => work.then(String, ({ message }: Error) => message);
 
 test('a listing that is cut anywhere is repeated', async () => {
   using s3 = await OddS3.start();
