@@ -8,7 +8,6 @@
 
 import type { Clock } from '../../base/clock.ts';
 import { formatLeaseId } from '../../base/lease-id.ts';
-import { toHex } from '../../base/text/hex.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import { KeyedTokenBucket } from '../../base/token-bucket.ts';
 import type { OperatorRequest } from '../../proto/client/operator-methods.ts';
@@ -186,7 +185,7 @@ function rangeTarget({ space, key, end }: NameRange): Target {
 function field(label: string, name: Uint8Array): Target {
   const start = name.subarray(0, nameBytesMax);
   const text = decodeUtf8(start);
-  return text === null ? { [`${label}Hex`]: toHex(start) } : { [label]: text };
+  return text === null ? { [`${label}Hex`]: start.toHex() } : { [label]: text };
 }
 
 /** A znode as a target in the audit log. A long path is cut. */

@@ -5,7 +5,6 @@
  */
 
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
-import { toHex } from '../../base/text/hex.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
 import { type Identity, zkError } from '../../state/zookeeper/znode-commands.ts';
 import type { Principal } from '../auth/authorizer.ts';
@@ -77,7 +76,7 @@ export class Authentication {
     if (saslUsers === null) return { kind: 'known', error: zkError.none, token: null };
     const nonce = this.#nonce;
     if (nonce === null) {
-      this.#nonce = toHex(randomBytes(20));
+      this.#nonce = randomBytes(20).toHex();
       const rest = 'qop="auth",charset=utf-8,algorithm=md5-sess';
       const challenge = utf8Bytes(`realm="${realm}",nonce="${this.#nonce}",${rest}`);
       return { kind: 'known', error: zkError.none, token: challenge };
@@ -113,9 +112,9 @@ export class Authentication {
       .map((text) => (/[^\0-\xff]/.test(text) ? utf8(text) : text))
       .join(':');
     const authzid = fields.has('authzid') ? `:${field('authzid')}` : '';
-    const first = toHex(md5(`${byteText(md5(secret))}:${nonce}:${field('cnonce')}${authzid}`));
-    const second = toHex(md5(`${method}:${field('digest-uri')}`));
-    return toHex(md5(`${first}:${nonce}:${field('nc')}:${field('cnonce')}:auth:${second}`));
+    const first = md5(`${byteText(md5(secret))}:${nonce}:${field('cnonce')}${authzid}`).toHex();
+    const second = md5(`${method}:${field('digest-uri')}`).toHex();
+    return md5(`${first}:${nonce}:${field('nc')}:${field('cnonce')}:auth:${second}`).toHex();
   }
 }
 

@@ -4,7 +4,6 @@
  */
 
 import { isatty } from 'node:tty';
-import { toHex } from '../../base/text/hex.ts';
 import { kind } from '../common/arguments.ts';
 import { secretOfCluster } from '../common/cluster-secret.ts';
 import { command } from '../common/command.ts';
@@ -55,7 +54,7 @@ const show = command({
   async run({ id }, { options, report }) {
     const { parseSecret } = await import('../../transport/network/network-secret.ts');
     const secret = parseSecret(await secretOfCluster(options, id));
-    const key = toHex(secret.spoken);
+    const key = secret.spoken.toHex();
     report({ id: secret.ids[0], secret: key }, key);
   },
 });

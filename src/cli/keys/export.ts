@@ -11,7 +11,6 @@ import { command } from '../common/command.ts';
 import { outputFlushed } from '../common/context.ts';
 import { withProgress } from '../common/progress.ts';
 import { counted } from '../text/folded.ts';
-import { base64 } from '../text/printable.ts';
 import { listedKeys, listedKeysOf } from './key-choice.ts';
 
 /** Lines are gathered up to this many characters for one write: the size of a pipe on Linux. */
@@ -41,7 +40,7 @@ export const exportKeys = command({
       async function* chunks(): AsyncGenerator<Uint8Array> {
         let chunk = '';
         for await (const pair of client.rangeAll(keys, options)) {
-          chunk += formatKeyLine(pair, base64);
+          chunk += formatKeyLine(pair);
           count += 1;
           if (chunk.length < chunkChars) continue;
           yield Buffer.from(chunk);

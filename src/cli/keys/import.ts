@@ -22,7 +22,6 @@ import { oneOf, type Values } from '../common/parameters.ts';
 import { withProgress } from '../common/progress.ts';
 import { counted } from '../text/folded.ts';
 import { redirectedInput } from '../text/input.ts';
-import { base64 } from '../text/printable.ts';
 
 /**
  * Time limit of a transaction without --timeout, milliseconds: a failover must not end an import.
@@ -62,7 +61,7 @@ export const importKeys = command({
     await withProgress('imported', async (update) => {
       const input = open();
       try {
-        for await (const batch of oneAhead(batchesOf(readKeyFile(input, base64)))) {
+        for await (const batch of oneAhead(batchesOf(readKeyFile(input)))) {
           await writer.write(batch);
           update(input.bytesRead, totalBytes, counted(writer.counts.imported, 'key'));
         }

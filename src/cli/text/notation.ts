@@ -72,5 +72,5 @@ function decoded(argument: string): Uint8Array {
 }
 
 function encoded(bytes: Uint8Array): string {
-  return `${mark}${Buffer.from(bytes).toString('base64')}`;
+  return `${mark}${bytes.toBase64()}`;
 }

@@ -6,7 +6,6 @@
 
 import { printableLines } from '../../base/text/one-line.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
-import type { Base64 } from '../../proto/client/key-lines.ts';
 
 /**
  * Formats data for a terminal: text keeps its line breaks, except a final one; other bytes are
@@ -14,18 +13,12 @@ import type { Base64 } from '../../proto/client/key-lines.ts';
  */
 export function terminalText(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes);
-  if (text === null) return `base64:${base64.encode(bytes)}`;
+  if (text === null) return `base64:${bytes.toBase64()}`;
   return printableLines(text.replace(/\n$/, ''));
 }
 
 /** A field for JSON: `{name: text}`, or `{nameBase64: …}` for bytes that are not UTF-8. */
 export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
   const text = decodeUtf8(bytes);
-  return text === null ? { [`${name}Base64`]: base64.encode(bytes) } : { [name]: text };
+  return text === null ? { [`${name}Base64`]: bytes.toBase64() } : { [name]: text };
 }
-
-/** Encodes and decodes base64 with Node's Buffer. */
-export const base64: Base64 = {
-  encode: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64'),
-  decode: (text) => Buffer.from(text, 'base64'),
-};

@@ -13,7 +13,7 @@ import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import { sizeText } from '../../base/text/units.ts';
 import { batchesOf } from '../../proto/client/key-batches.ts';
 import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.ts';
-import { type Base64, formatKeyLine } from '../../proto/client/key-lines.ts';
+import { formatKeyLine } from '../../proto/client/key-lines.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import type { Selection } from './key-tree.tsx';
 import { Answer, Button, dialog, download, Field, useMayWrite } from './parts.tsx';
@@ -245,17 +245,9 @@ async function pairsOf(
   return [...pairs.values()].sort(byKey);
 }
 
-const base64: Base64 = {
-  encode: (bytes) => btoa(byteText(bytes)),
-  decode: (text) => textBytes(atob(text)),
-};
-
 function save(space: Space, pairs: readonly Pair[]): void {
   const lines = pairs.map(({ key, value, lease }) =>
-    formatKeyLine(
-      { key: textBytes(key), value: textBytes(value), lease: leaseIdOf64(lease) },
-      base64,
-    ),
+    formatKeyLine({ key: textBytes(key), value: textBytes(value), lease: leaseIdOf64(lease) }),
   );
   const url = URL.createObjectURL(new Blob(lines));
   download(url, `${space}.jsonl`);
@@ -267,7 +259,7 @@ async function pairsInFile(file: File, signal: AbortSignal): Promise<readonly Pa
   if (file.size > 2 * bytesMax) throw new Error(tooLargeFile);
   const pairs: Pair[] = [];
   try {
-    for await (const { key, value, lease } of readKeyFile(chunksOf(file), base64)) {
+    for await (const { key, value, lease } of readKeyFile(chunksOf(file))) {
       pairs.push({ key: byteText(key), value: byteText(value), revision: 0, lease: String(lease) });
       if (pairs.length > keysMax || signal.aborted) break;
     }

@@ -6,7 +6,6 @@
  */
 
 import { textBytes } from '../../base/text/byte-text.ts';
-import { toHex } from '../../base/text/hex.ts';
 import { call, type Failure, type RequestOf } from './server.ts';
 
 /** The two namespaces of a cluster: the key-value store, and ZooKeeper's znodes. */
@@ -136,7 +135,7 @@ const idempotencyMillis = 120_000;
  * cluster answer the second call with the result of the first. Deletions need no such key, and a
  * cluster whose quota is used up would reject it. */
 async function transact(txn: RequestOf<'txn'>, signal?: AbortSignal) {
-  const idempotencyKey = `console-${toHex(crypto.getRandomValues(new Uint8Array(12)))}`;
+  const idempotencyKey = `console-${crypto.getRandomValues(new Uint8Array(12)).toHex()}`;
   const isDeletion = txn.success?.every(({ op }) => op?.$case === 'delete');
   const request = isDeletion ? txn : { ...txn, idempotencyKey, idempotencyMillis };
   const send = () => call('txn', request, signal);

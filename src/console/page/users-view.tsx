@@ -5,7 +5,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
-import { toHex } from '../../base/text/hex.ts';
 import {
   type Names,
   namesOfRange,
@@ -261,7 +260,7 @@ function namesText({ on, name, isPrefix }: Names): string {
 
 /** Makes a password of 128 random bits in hex, as `quorate user` does. */
 function newPassword(): string {
-  return toHex(crypto.getRandomValues(new Uint8Array(16)));
+  return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }
 
 const validatePassword = (password: string | null): string | null =>

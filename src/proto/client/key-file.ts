@@ -13,7 +13,7 @@ import { commandBytesMax } from '../../base/limits.ts';
 import { splitLines } from '../../base/text/lines.ts';
 import { formatSize } from '../../base/text/units.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
-import { type Base64, bytesOfBase64, type KeyLine, parseKeyLine } from './key-lines.ts';
+import { bytesOfBase64, type KeyLine, parseKeyLine } from './key-lines.ts';
 
 /** The largest object. JSON may write one byte as six, and a line also has field names. */
 const objectBytesMax = 7 * commandBytesMax;
@@ -47,7 +47,6 @@ export class KeyFileError extends Error {
 /** Yields the keys of a file, and reads only as fast as they are taken. @throws KeyFileError */
 export async function* readKeyFile(
   input: AsyncIterable<Uint8Array>,
-  base64: Base64,
 ): AsyncGenerator<FileKey, void, undefined> {
   const tooLong = () => new Error(`it has more than ${formatSize(objectBytesMax)}; ${splitAdvice}`);
   /** The lines of the object that begins at `line`. */
@@ -59,7 +58,7 @@ export async function* readKeyFile(
       size += bytes.length;
       if (size > objectBytesMax || parts.length > etcdItemsMax) throw tooLong();
       if (parts[0] === '{' && parts.at(-1) !== '}') continue;
-      for (const { key, value, lease } of keysIn(parts.join('\n'), base64)) {
+      for (const { key, value, lease } of keysIn(parts.join('\n'))) {
         yield { key, value, lease, line };
       }
       line += parts.length;
@@ -79,22 +78,22 @@ function textOf(bytes: Uint8Array): string {
   throw new Error(isUtf16 ? 'it is UTF-16: save the file as UTF-8' : 'it is not UTF-8');
 }
 
-function keysIn(text: string, base64: Base64): readonly KeyLine[] {
+function keysIn(text: string): readonly KeyLine[] {
   if (text === '') return [];
   if (/^\s*\[/.test(text)) {
     const advice = "jq -c '.[]' writes its items in that way";
     throw new Error(`it is a JSON array, but an export has one object on each line: ${advice}`);
   }
   // Tools may have sorted the fields.
-  if (/^\s*\{\s*"(?:header|kvs|count)"/.test(text)) return keysOfEtcdctl(text, base64);
+  if (/^\s*\{\s*"(?:header|kvs|count)"/.test(text)) return keysOfEtcdctl(text);
   if (hasMoreItems(text, lineItemsMax)) {
     throw new Error('it has nested or too many fields for a line such as {"key":"a","value":"b"}');
   }
-  return [parseKeyLine(text, base64)];
+  return [parseKeyLine(text)];
 }
 
 /** Parses etcd's RangeResponse as Go writes it: with bytes in base64, and without empty fields. */
-function keysOfEtcdctl(text: string, base64: Base64): readonly KeyLine[] {
+function keysOfEtcdctl(text: string): readonly KeyLine[] {
   if (hasMoreItems(text, etcdItemsMax)) throw new Error(`it has too many keys; ${splitAdvice}`);
   const { kvs = [], count = 0, more } = responseIn(text);
   if (!Array.isArray(kvs)) throw new Error('"kvs" is not a list');
@@ -104,9 +103,9 @@ function keysOfEtcdctl(text: string, base64: Base64): readonly KeyLine[] {
   if (more === true) throw new Error('it lacks keys of its range: run etcdctl get without --limit');
   const keys = kvs.map((entry, at): KeyLine => {
     const { key, value = '', lease = 0 } = Object(entry);
-    const bytes = bytesOfBase64(key, `the key of entry ${at + 1}`, base64);
+    const bytes = bytesOfBase64(key, `the key of entry ${at + 1}`);
     if (bytes.length === 0) throw new Error(`the key of entry ${at + 1} is empty`);
-    const data = bytesOfBase64(value, `the value of entry ${at + 1}`, base64);
+    const data = bytesOfBase64(value, `the value of entry ${at + 1}`);
     return { key: bytes, value: data, lease: leaseOf(lease) };
   });
   // An empty value looks like one that was left out. Importing the latter would empty the keys.

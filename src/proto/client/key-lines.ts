@@ -18,22 +18,15 @@ export interface KeyLine {
   readonly lease: LeaseId;
 }
 
-/** A base64 codec. It is a parameter because Node and browsers have different fast functions. */
-export interface Base64 {
-  encode(bytes: Uint8Array): string;
-  /** Decodes base64. For an invalid text it may throw, or return arbitrary bytes. */
-  decode(text: string): Uint8Array;
-}
-
 /** The fields that a line may have. Lines with other fields are rejected: in the JSON of etcdctl,
  * keys are base64, and would be imported as text. */
 const knownField = /^(?:(?:key|value)(?:Base64)?|lease|version|(?:create|mod)Revision)$/;
 
 /** Formats a key as a line of an export, including the newline. */
-export function formatKeyLine({ key, value, lease }: KeyLine, base64: Base64): string {
+export function formatKeyLine({ key, value, lease }: KeyLine): string {
   const field = (name: string, bytes: Uint8Array): string => {
     const text = decodeUtf8(bytes);
-    if (text === null) return `"${name}Base64":"${base64.encode(bytes)}"`;
+    if (text === null) return `"${name}Base64":"${bytes.toBase64()}"`;
     return `"${name}":${printable(JSON.stringify(text))}`;
   };
   const more = lease === 0 ? '' : `,"lease":"${formatLeaseId(lease)}"`;
@@ -41,15 +34,15 @@ export function formatKeyLine({ key, value, lease }: KeyLine, base64: Base64): s
 }
 
 /** Parses a line of an export. @throws Error that says what is wrong */
-export function parseKeyLine(line: string, base64: Base64): KeyLine {
+export function parseKeyLine(line: string): KeyLine {
   const fields = objectIn(line);
   const unknown = Object.keys(fields).find((name) => !knownField.test(name));
   if (unknown !== undefined) {
     throw new Error(`an export has no field ${JSON.stringify(unknown.slice(0, 40))}`);
   }
-  const key = bytesIn(fields, 'key', base64);
+  const key = bytesIn(fields, 'key');
   if (key.length === 0) throw new Error('the key is empty');
-  return { key, value: bytesIn(fields, 'value', base64), lease: leaseIn(fields) };
+  return { key, value: bytesIn(fields, 'value'), lease: leaseIn(fields) };
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -62,7 +55,7 @@ function objectIn(line: string): Fields {
   }
 }
 
-function bytesIn(fields: Fields, name: string, base64: Base64): Uint8Array {
+function bytesIn(fields: Fields, name: string): Uint8Array {
   const [text, encoded] = [fields[name], fields[`${name}Base64`]];
   if (typeof text === 'string' && encoded === undefined) {
     if (text.isWellFormed()) return utf8Bytes(text);
@@ -71,13 +64,15 @@ function bytesIn(fields: Fields, name: string, base64: Base64): Uint8Array {
   if (typeof encoded !== 'string' || text !== undefined) {
     throw new Error(`it needs either "${name}" or "${name}Base64", as a string`);
   }
-  return bytesOfBase64(encoded, `"${name}Base64"`, base64);
+  return bytesOfBase64(encoded, `"${name}Base64"`);
 }
 
-/** Decodes base64 strictly. @throws Error that begins with `what` */
-export function bytesOfBase64(encoded: unknown, what: string, base64: Base64): Uint8Array {
-  const bytes = typeof encoded === 'string' ? unlessThrown(() => base64.decode(encoded)) : null;
-  if (bytes && base64.encode(bytes) === encoded) return bytes;
+/** Decodes base64, and rejects the white space and missing padding that `fromBase64` accepts.
+ * @throws Error that begins with `what` */
+export function bytesOfBase64(encoded: unknown, what: string): Uint8Array {
+  const bytes =
+    typeof encoded === 'string' ? unlessThrown(() => Uint8Array.fromBase64(encoded)) : null;
+  if (bytes && bytes.toBase64() === encoded) return bytes;
   throw new Error(`${what} is not valid base64`);
 }
 

@@ -50,7 +50,7 @@ export class Authority {
     this.#keyId = idOf(this.#key);
     // While a secret is rotated, clients trust two authorities at once. The key's id gives them the
     // different names that they need.
-    this.#name = `Quorate ${Buffer.from(this.#keyId).toString('hex', 0, 8)}`;
+    this.#name = `Quorate ${this.#keyId.subarray(0, 8).toHex()}`;
   }
 
   /** The authority's self-signed certificate, as PEM. The text differs with each call, but all

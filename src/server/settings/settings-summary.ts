@@ -35,7 +35,7 @@ export async function settingsSummary(config: ServerConfig): Promise<string> {
   };
   const hashes = Object.entries(compared).flatMap(([name, value]) => {
     if (value === null) return [];
-    return `${settingName(name)}=${Buffer.from(hashText(value)).toString('hex', 0, hashBytes)}`;
+    return `${settingName(name)}=${hashText(value).subarray(0, hashBytes).toHex()}`;
   });
   const changed = switches
     .filter((name) => config[name] !== settings[name].fallback)

@@ -5,7 +5,6 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.ts';
-import { toHex } from '../../base/text/hex.ts';
 import type { Entry } from '../../raft/types.ts';
 import { type Done, type FileReader, type ResultDone, readFile } from '../disk/disk.ts';
 import {
@@ -143,7 +142,7 @@ class BackupReading extends FrameReading<ReadBackup> {
     if (this.#entriesAfter !== base.index) throw new WireError('entries are missing');
     const isSame = base.index === about.index && clusterId === about.clusterId;
     if (!isSame) throw new WireError('the state of another backup');
-    const sha256 = toHex(found);
+    const sha256 = found.toHex();
     return () => this.end({ about, state, entries, fileBytes: this.size, sha256 });
   }
 }

@@ -18,7 +18,6 @@ import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import { withAddressList } from '../../base/encoding/address-list.ts';
 import { counter, hex, line, list } from '../../base/encoding/schemas.ts';
 import type { Log } from '../../base/log.ts';
-import { fromHex, toHex } from '../../base/text/hex.ts';
 import { type SignedBootstrap, signedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import {
   type CheckedDirectory,
@@ -49,7 +48,11 @@ const texts = list(text, peersMax);
 /** The fields of `identity.json` besides its format. */
 export const identitySchema = v.object({
   /** The private key's bytes, as libp2p's protobuf or raw: opaque here. */
-  privateKey: v.pipe(hex(2, textBytesMax), v.regex(/^(..)+$/), v.transform(fromHex)),
+  privateKey: v.pipe(
+    hex(2, textBytesMax),
+    v.regex(/^(..)+$/),
+    v.transform((text): Uint8Array => Uint8Array.fromHex(text)),
+  ),
   /** The random id that was created with this data directory, in hexadecimal. */
   incarnation: text,
   /** The name with which the server ran last. An embedded server without `id` keeps it. */
@@ -109,7 +112,7 @@ export function loadIdentity(location: CheckedDirectory, done: CheckedDone<Ident
 
 /** Writes the identity; the directory must exist. On disk when done. */
 export function saveIdentity(directory: CheckedDirectory, identity: Identity, done: Done): void {
-  const fields = { ...identity, privateKey: toHex(identity.privateKey) };
+  const fields = { ...identity, privateKey: identity.privateKey.toHex() };
   writeChecked(directory, identityName, { format: identityFormat, ...fields }, done);
 }
 

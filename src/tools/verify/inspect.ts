@@ -166,5 +166,5 @@ function plain(value: unknown): unknown {
   if (!(value instanceof Uint8Array)) {
     return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, plain(part)]));
   }
-  return decodeUtf8(value) ?? { base64: Buffer.from(value).toString('base64') };
+  return decodeUtf8(value) ?? { base64: value.toBase64() };
 }

@@ -10,7 +10,6 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { invalidInput, type QuorateError } from '../../base/errors.ts';
-import { toHex } from '../../base/text/hex.ts';
 
 /** Bytes of a key. */
 const keyBytes = 32;
@@ -67,7 +66,7 @@ export function newSecret(): NetworkSecret {
 
 /** The text of a file with this secret. */
 export function secretText({ understood }: NetworkSecret): string {
-  const textOf = (key: Uint8Array) => `${formatLine}\n${baseLine}\n${toHex(key)}\n`;
+  const textOf = (key: Uint8Array) => `${formatLine}\n${baseLine}\n${key.toHex()}\n`;
   return understood.map(textOf).join('');
 }
 
@@ -105,7 +104,7 @@ export function parseSecret(text: string): NetworkSecret {
 }
 
 function readKey(line: string, number: number): Uint8Array {
-  if (keyPattern.test(line)) return new Uint8Array(Buffer.from(line, 'hex'));
+  if (keyPattern.test(line)) return Uint8Array.fromHex(line);
   throw error(`line ${number} should be a key: 64 hexadecimal digits`);
 }
 

@@ -8,7 +8,6 @@
  */
 
 import type { Signer } from '../../../base/signer.ts';
-import { fromHex, toHex } from '../../../base/text/hex.ts';
 import { utf8Bytes } from '../../../base/text/utf8.ts';
 import type {
   BootstrapMember,
@@ -122,7 +121,7 @@ export function bootstrapMemberId(record: BootstrapRecord, peerId: string): numb
 
 /** Signs the record as this server. */
 export function signRecord(record: BootstrapRecord, signer: Signer): BootstrapSignature {
-  const signature = toHex(signer.sign(recordBytes(record)));
+  const signature = signer.sign(recordBytes(record)).toHex();
   return { peerId: signer.self, signature };
 }
 
@@ -156,5 +155,5 @@ export function isCertificate({ record, signatures }: SignedBootstrap): boolean 
 
 /** Decodes hexadecimal digits. Returns no bytes if they are malformed; no signature is empty. */
 function bytesOf(hex: string): Uint8Array {
-  return /^(?:[0-9a-f]{2})+$/.test(hex) ? fromHex(hex) : new Uint8Array(0);
+  return /^(?:[0-9a-f]{2})+$/.test(hex) ? Uint8Array.fromHex(hex) : new Uint8Array(0);
 }

@@ -7,7 +7,6 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { type EtcdSummary, etcdSummary } from '../../../api/etcd/files/etcd-file.ts';
 import { etcdStorage } from '../../../api/etcd/files/etcd-storage.ts';
-import { toHex } from '../../../base/text/hex.ts';
 import { type Reported, withSavedState } from '../../backup/backup.ts';
 import { saveFile } from '../../backup/save-file.ts';
 
@@ -39,6 +38,6 @@ export function exportEtcd(
     };
     const bytes = await saveFile(file, { parts: parts(), check: (name) => fs.statSync(name).size });
     const [revision, streams] = [machine.revision, machine.streams.size];
-    return { ...etcdSummary({ file, bytes, sha256: toHex(last), revision }, machine), streams };
+    return { ...etcdSummary({ file, bytes, sha256: last.toHex(), revision }, machine), streams };
   });
 }

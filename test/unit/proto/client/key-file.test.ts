@@ -4,7 +4,6 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { base64 } from '../../../../src/cli/text/printable.ts';
 import { type KeyFileError, readKeyFile } from '../../../../src/proto/client/key-file.ts';
 
 /** Each key as `line:key=value@lease`, and then the error, if there is one. */
@@ -14,7 +13,7 @@ async function read(parts: Iterable<string | Uint8Array>): Promise<string[]> {
   }
   const found: string[] = [];
   try {
-    for await (const { line, key, value, lease } of readKeyFile(chunks(), base64)) {
+    for await (const { line, key, value, lease } of readKeyFile(chunks())) {
       found.push(`${line}:${Buffer.from(key)}=${Buffer.from(value)}@${lease}`);
     }
   } catch (error) {
