@@ -6,7 +6,7 @@
  * the library to build-package.js.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { basename, extname, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -70,7 +70,7 @@ async function bundleConsole() {
     path.endsWith('.html') ? '/' : `/console/${basename(path)}`,
     {
       type: `${types[extname(path)]}; charset=utf-8`,
-      hash: createHash('sha256').update(contents).digest('hex').slice(0, 16),
+      hash: hash('sha256', contents, 'hex').slice(0, 16),
       gzip: gzipSync(contents, { level: 9 }).toString('base64'),
     },
   ]);

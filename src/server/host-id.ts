@@ -2,7 +2,7 @@
  * Detects which servers run on the same machine, and so fail together.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { unlessThrown } from '../base/errors.ts';
@@ -18,5 +18,5 @@ export function detectHostId(): string {
   const bootId = unlessThrown(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'));
   // Systems other than Linux have no boot id, so the host name is used.
   const source = bootId ?? hostname();
-  return createHash('sha256').update(source).digest('hex').slice(0, hexDigits);
+  return hash('sha256', source, 'hex').slice(0, hexDigits);
 }

@@ -3,7 +3,7 @@
  * and runs one participant after another: when a lease is lost, the next joins under a new one.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { QuorateError } from '../../base/errors.ts';
 import { shardKeysOf } from '../../proto/client/shard-keys.ts';
 import { shardsTakes, type takes } from '../arguments.ts';
@@ -66,7 +66,7 @@ export class ShardSet implements Shards {
   }
 
   shardOf(key: Data): number {
-    return createHash('sha256').update(shardsTakes.key(key)).digest().readUInt32BE() % this.count;
+    return hash('sha256', shardsTakes.key(key), 'buffer').readUInt32BE() % this.count;
   }
 
   ownerOf(key: Data): ShardOwner | null {

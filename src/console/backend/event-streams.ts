@@ -8,7 +8,7 @@
  * reads again.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type Call, isFull, type UnaryMethod } from '../../api/grpc/methods.ts';
 import { badRequest, failure } from '../../api/quorate/calls.ts';
 import { errorOf } from '../../api/quorate/methods/browsing.ts';
@@ -214,9 +214,9 @@ export class EventStreams {
     // The page's access may have ended while the query ran.
     if (!this.#isReady(live.reader)) return false;
     const [begunAt, update] = [clock.monotonicMillis(), { at: live.at, result }];
-    const hash = createHash('sha256').update(encode(Update, update)).digest('base64');
-    if (hash !== live.sent) live.reader.call.send(update);
-    live.sent = hash;
+    const digest = hash('sha256', encode(Update, update), 'base64');
+    if (digest !== live.sent) live.reader.call.send(update);
+    live.sent = digest;
     this.#workMillis += clock.monotonicMillis() - begunAt;
     return true;
   }

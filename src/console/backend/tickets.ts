@@ -6,7 +6,7 @@
  * the limit of tickets, the oldest becomes invalid.
  */
 
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 
 const ticketsMax = 100;
@@ -45,5 +45,5 @@ export class Tickets<T> {
 }
 
 function hashOf(ticket: string): string {
-  return createHash('sha256').update(ticket).digest('hex');
+  return hash('sha256', ticket, 'hex');
 }

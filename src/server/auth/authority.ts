@@ -156,8 +156,7 @@ function publicBytes(key: crypto.KeyObject): Uint8Array {
 }
 
 function idOf(key: crypto.KeyObject): Uint8Array {
-  const hash = crypto.createHash('sha256').update(publicBytes(key)).digest();
-  return new Uint8Array(hash.subarray(0, 20));
+  return new Uint8Array(crypto.hash('sha256', publicBytes(key), 'buffer').subarray(0, 20));
 }
 
 function nameOf(utf8String: string): x509.Name {

@@ -8,7 +8,7 @@
  */
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import * as os from 'node:os';
 import * as path from 'node:path';
@@ -104,7 +104,7 @@ export function connectionOptions(
 /** A path in the system's temporary directory that depends only on the kind of work and on the data
  * directory. So a process can remove what a killed predecessor has left. */
 export function temporaryNameFor(work: 'backup' | 'restore', data: string): string {
-  const id = createHash('sha256').update(path.resolve(data)).digest('hex').slice(0, 16);
+  const id = hash('sha256', path.resolve(data), 'hex').slice(0, 16);
   return path.join(os.tmpdir(), `quorate-${work}-${id}`);
 }
 

@@ -4,7 +4,7 @@
  * function and the random values for both ways.
  */
 
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { hasCode, QuorateError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -21,7 +21,7 @@ import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
 import { promised } from '../../storage/disk/disk-errors.ts';
 
 /** SHA-256, hex. */
-export const sha256: Hash = (bytes) => createHash('sha256').update(bytes).digest('hex');
+export const sha256: Hash = (bytes) => hash('sha256', bytes, 'hex');
 
 /** Random bytes, hex. */
 export function randomHex(bytes = 16): string {

@@ -6,7 +6,7 @@
  * Invariant: a mark that cannot be read still means that the directory is closed.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import * as v from 'valibot';
@@ -58,7 +58,7 @@ export function removeMark(data: string): void {
 }
 
 function notePath(data: string): string {
-  const name = createHash('sha256').update(resolve(data)).digest('hex').slice(0, 32);
+  const name = hash('sha256', resolve(data), 'hex').slice(0, 32);
   return join(stateDirectory(), 'keys', `${name}.json`);
 }
 

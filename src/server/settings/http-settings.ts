@@ -2,7 +2,7 @@
  * Turns the settings for gRPC and JSON into what the transport and the front ends need.
  */
 
-import { createHash, randomInt } from 'node:crypto';
+import { hash, randomInt } from 'node:crypto';
 import { createServer } from 'node:https';
 import type { Api, Backend } from '../../api/common/api.ts';
 import { etcdApi } from '../../api/etcd/etcd-api.ts';
@@ -26,7 +26,7 @@ import { memoryBudget } from './memory-budget.ts';
 
 /** SHA-256 of a text. The cluster and member ids that etcd's clients see are derived with it. */
 export function hashText(text: string): Uint8Array {
-  return createHash('sha256').update(text).digest();
+  return hash('sha256', text, 'buffer');
 }
 
 /** The APIs that a server offers by gRPC and JSON. */

@@ -2,7 +2,7 @@
  * Turns the settings for ZooKeeper's protocol into what its front end needs.
  */
 
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { type Credentials, Principal } from '../../api/auth/authorizer.ts';
@@ -40,7 +40,7 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
   const clientPort = first === undefined ? config.port : portOf(first);
   return new ZooKeeperFront(settings, {
     ...given,
-    hash: (algorithm, bytes) => createHash(algorithm).update(bytes).digest(),
+    hash: (algorithm, bytes) => hash(algorithm, bytes, 'buffer'),
     randomBytes,
     superDigest: config.zookeeperSuperDigest,
     describe: (word) => {

@@ -13,7 +13,7 @@
  * tested and logged.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -75,8 +75,7 @@ export interface LocalDiscovery {
 
 /** The mDNS service name under which the servers of this cluster announce themselves. */
 export function serviceTag(clusterName: string): string {
-  const hash = createHash('sha256').update(clusterName).digest('hex').slice(0, 16);
-  return `_quorate-${hash}._udp.local`;
+  return `_quorate-${hash('sha256', clusterName, 'hex').slice(0, 16)}._udp.local`;
 }
 
 /** Makes the mDNS service for a libp2p node, which sends and answers queries while the node runs.

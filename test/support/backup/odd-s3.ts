@@ -3,7 +3,7 @@
  * files in this process lead to it, and to nothing else.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import * as http from 'node:http';
@@ -166,7 +166,7 @@ export class OddS3 {
       return refusal(501, 'NotImplemented');
     }
     const md5 = headers['content-md5'];
-    const isIntact = md5 === undefined || md5 === createHash('md5').update(body).digest('base64');
+    const isIntact = md5 === undefined || md5 === hash('md5', body, 'base64');
     return isIntact ? null : refusal(400, 'BadDigest');
   }
 

@@ -3,13 +3,13 @@
  * are wrong in one or more ways. The same seed gives the same requests.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { Rng } from '../../../src/base/rng.ts';
 import { type Acl, openAcl, type Request } from './zk-codec.ts';
 
 /** The `user:hash` for a `user:password`. */
 export function digestOf(login: string): string {
-  return `${login.split(':')[0]}:${createHash('sha1').update(login).digest('base64')}`;
+  return `${login.split(':')[0]}:${hash('sha1', login, 'base64')}`;
 }
 
 const logins = ['ann:one', 'bob:two', 'ann:wrong', 'nocolon'];

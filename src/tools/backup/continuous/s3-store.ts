@@ -6,7 +6,7 @@
  * result, and a proxy may answer in its place. So a reply counts only if it has its usual content.
  */
 
-import { createHash, getFips } from 'node:crypto';
+import { getFips, hash } from 'node:crypto';
 import * as http from 'node:http';
 import * as https from 'node:https';
 import { Readable } from 'node:stream';
@@ -132,7 +132,7 @@ export class S3Store implements ObjectStore {
     const { input } = command;
     // A bucket with Object Lock demands a checksum. MD5 is the one that every store accepts.
     if (input.Body instanceof Uint8Array && !getFips()) {
-      input.ContentMD5 ??= createHash('md5').update(input.Body).digest('base64');
+      input.ContentMD5 ??= hash('md5', input.Body, 'base64');
     }
     const reply = await client.send(command, signal && { abortSignal: signal });
     if (reply.ETag !== undefined || 'UploadId' in reply) return reply;

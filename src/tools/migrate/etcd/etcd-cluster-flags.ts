@@ -6,7 +6,7 @@
  * has data. Configuration management rewrites them after the first start.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { hostOf, isLoopbackHost, isWildcardHost } from '../../../base/encoding/addresses.ts';
 import { invalidInput, QuorateError } from '../../../base/errors.ts';
 import type { RawConfig } from '../../../server/settings/config.ts';
@@ -131,8 +131,8 @@ export function initialCluster(
  * different names, and every member computes the same. */
 export function nameOf(text: string): string {
   if (/^[\w.-]{0,64}$/.test(text)) return text;
-  const hash = createHash('sha256').update(text).digest('hex').slice(0, 8);
-  return `${text.replace(/[^\w.-]+/g, '-').slice(0, 55)}-${hash}`;
+  const digest = hash('sha256', text, 'hex').slice(0, 8);
+  return `${text.replace(/[^\w.-]+/g, '-').slice(0, 55)}-${digest}`;
 }
 
 function addressOf({ hostname, port, protocol }: URL): string {

@@ -5,7 +5,7 @@
  * Invariant: the snapshot gets its name only when it is complete and on disk.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { JuteWriter } from '../../../api/zookeeper/jute.ts';
@@ -90,7 +90,7 @@ function* nodesOf(tree: ReadableTree): Generator<readonly [Znode, number]> {
   const numbers = new Map<string, number>();
   let last = 0;
   for (const node of tree.all()) {
-    const digest = createHash('sha256').update(node.acl.load()).digest('base64');
+    const digest = hash('sha256', node.acl.load(), 'base64');
     if (!numbers.has(digest)) numbers.set(digest, ++last);
     yield [node, numbers.get(digest) as number];
     if (numbers.size === knownAclsMax) numbers.clear();
