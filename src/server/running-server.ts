@@ -90,7 +90,8 @@ export interface RunDeps {
 
 /** Connects the parts of one run of a server. */
 export class RunningServer implements ServerRun {
-  readonly ended: Promise<ServerRunEnd>;
+  readonly #end = Promise.withResolvers<ServerRunEnd>();
+  readonly ended = this.#end.promise;
   readonly #config: ServerConfig;
   readonly #deps: RunDeps;
   readonly #greeter: Greeter;
@@ -112,7 +113,6 @@ export class RunningServer implements ServerRun {
   #localConnections = 0;
   readonly #loopDelay = new LoopDelay();
   readonly #restored: RestoredDirectory | null;
-  #end: (end: ServerRunEnd) => void = () => {};
   #stopping: Promise<void> | null = null;
   #isDistrusted = false;
   #hasLeft = false;
@@ -130,9 +130,6 @@ export class RunningServer implements ServerRun {
     this.#fatal = deps.fatal;
     this.#space = new SpaceWaiter({ clock: nodeClock, log: deps.log });
     this.#fronts = deps.fronts;
-    this.ended = new Promise((resolve) => {
-      this.#end = resolve;
-    });
     const rng = new Rng(randomInt(2 ** 47));
     const signer = createSigner(directory.identity.privateKey);
     const gossipRng = new Rng(randomInt(2 ** 47));
@@ -448,7 +445,7 @@ export class RunningServer implements ServerRun {
     await Promise.all([this.#restored?.close(), this.#node.stop()]);
     this.#loopDelay.stop();
     if (end.reason === 'stopped') this.#log.info({}, end.message);
-    this.#end({ ...end, others });
+    this.#end.resolve({ ...end, others });
   }
 
   async #handOver({ leave, timeUp }: Handover): Promise<void> {

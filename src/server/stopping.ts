@@ -36,10 +36,7 @@ export function stoppingOf(
   leaveOnStop: boolean,
   finishBackups: () => Promise<void> | undefined,
 ): Stopping {
-  let hurry = (): void => {};
-  const timeUp = new Promise<void>((resolve) => {
-    hurry = resolve;
-  });
+  const { promise: timeUp, resolve: hurry } = Promise.withResolvers<void>();
   const stopOnce = async (leave: boolean): Promise<void> => {
     const late = nodeClock.after(handOverMillisMax, hurry);
     await Promise.race([finishBackups(), timeUp]);

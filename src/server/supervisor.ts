@@ -99,7 +99,8 @@ export interface ServerEnd {
 /** Starts a server, and restarts it within the process after an eviction, a repair or a change of
  * its cluster. */
 export class Supervisor {
-  readonly ended: Promise<ServerEnd>;
+  readonly #end = Promise.withResolvers<ServerEnd>();
+  readonly ended = this.#end.promise;
   readonly #deps: SupervisorDeps;
   #run: ServerRun;
   /** Aborted by `stop`, and when the server ends by itself. */
@@ -107,14 +108,10 @@ export class Supervisor {
   /** Null until `stop` is called. */
   #handover: Handover | null = null;
   #error: string | null = null;
-  #end: (end: ServerEnd) => void = () => {};
 
   constructor(deps: SupervisorDeps) {
     this.#deps = deps;
     this.#run = deps.build({ others: [] });
-    this.ended = new Promise((resolve) => {
-      this.#end = resolve;
-    });
   }
 
   /** The server's current run (its replica and network), or the previous run while the server
@@ -173,7 +170,7 @@ export class Supervisor {
   /** Reports a failed restart as fatal. No run is left whose end would release the data directory,
    * so this arranges for `stop` to release it. */
   #fail(message: string): void {
-    const end = (): void => this.#end({ reason: 'stopped', message });
+    const end = (): void => this.#end.resolve({ reason: 'stopped', message });
     const release = (): void => void this.#deps.close().then(end, end);
     if (this.isStopping) release();
     else this.#stop.signal.addEventListener('abort', release);
@@ -207,7 +204,7 @@ export class Supervisor {
   async #finish(end: ServerEnd): Promise<void> {
     this.#stop.abort();
     await this.#deps.close();
-    this.#end(end);
+    this.#end.resolve(end);
   }
 }
 

@@ -11,7 +11,7 @@ import type { Flaky } from './verdict.ts';
 
 /** The failure of one assertion of JUnit, at one of these lines of the test's file. */
 function assertion(text: string, ...lines: readonly number[]): RegExp {
-  const literal = text.replace(/[^\w ]/g, '\\$&');
+  const literal = RegExp.escape(text);
   const frame = `\\tat [\\w.]+\\(\\w+\\.java:(?:${lines.join('|')})\\)`;
   return new RegExp(`org\\.opentest4j\\.AssertionFailedError: ${literal}\\n${frame}`);
 }

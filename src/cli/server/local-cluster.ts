@@ -125,12 +125,12 @@ function checkServerCount(data: string, servers: number): void {
 
 /** The servers of a local cluster, as processes. */
 class LocalCluster {
+  readonly #failure = Promise.withResolvers<never>();
   /** Rejects if a server ends before the cluster is ready. */
-  readonly failed: Promise<never>;
+  readonly failed = this.#failure.promise;
   readonly #addresses: readonly string[];
   readonly #directory: string;
   readonly #children = new Map<string, ChildProcess>();
-  #fail = (_: Error): void => {};
   /** The term of the leader that was printed last. */
   #term = 0;
   #state: 'starting' | 'ready' | 'stopping' = 'starting';
@@ -138,9 +138,6 @@ class LocalCluster {
   constructor(addresses: readonly string[], directory: string) {
     this.#addresses = addresses;
     this.#directory = directory;
-    this.failed = new Promise((_, reject) => {
-      this.#fail = reject;
-    });
   }
 
   start(): void {
@@ -232,7 +229,7 @@ class LocalCluster {
   #ended(address: string, name: string, how: number | string | null): void {
     if (this.#state === 'stopping') return;
     if (this.#state === 'starting') {
-      this.#fail(new CommandError(`${name} did not start (${how})`));
+      this.#failure.reject(new CommandError(`${name} did not start (${how})`));
       return;
     }
     void this.#nameNewLeader();

@@ -96,17 +96,12 @@ class Results {
    * deletes them, so one must be sent even without other results.
    */
   needsTrim = false;
-  resolve: () => void = () => {};
-  reject: (error: unknown) => void = () => {};
-  readonly committed = new Promise<void>((resolve, reject) => {
-    this.resolve = resolve;
-    this.reject = reject;
-  });
+  readonly committed = Promise.withResolvers<void>();
 
   constructor() {
     // A program does not have to await an acknowledgement. Without this handler, a failure would be
     // an unhandled rejection.
-    this.committed.catch(() => {});
+    this.committed.promise.catch(() => {});
   }
 
   get size(): number {
@@ -262,7 +257,7 @@ export class Consumer implements DeliveryOwner {
   #report<Result>(list: Result[], result: Result): Promise<void> {
     list.push(result);
     this.#sendSoon();
-    return this.#results.committed;
+    return this.#results.committed.promise;
   }
 
   /** Starts handlers while there are prefetched records and fewer than `concurrency` run. */
@@ -412,7 +407,7 @@ export class Consumer implements DeliveryOwner {
     };
     try {
       const delivered = await this.#deps.consume({ ...asked, acknowledged, returned, retries });
-      results.resolve();
+      results.committed.resolve();
       this.#limitedUntil = null;
       refusals.served(this);
       return delivered;
@@ -422,7 +417,7 @@ export class Consumer implements DeliveryOwner {
         this.#limitedUntil = clock.monotonicMillis() + pauseMillis;
         return null;
       }
-      results.reject(error);
+      results.committed.reject(error);
       throw error;
     }
   }
@@ -524,7 +519,7 @@ export class Consumer implements DeliveryOwner {
     this.#endTurn();
     const why = error instanceof Error ? error.message : 'the consumer has ended';
     const lost = new QuorateError('FENCED', `the consumer has lost its records (${why})`);
-    this.#results.reject(lost);
+    this.#results.committed.reject(lost);
     for (const delivery of this.#running) delivery.lose(lost);
     this.#finish(error);
   }

@@ -108,9 +108,7 @@ export class InitialWatch implements Watch {
     for (;;) {
       try {
         const found = await this.#keys.read({ ...limits, signal });
-        const pairs: KeyValue[] = [];
-        for await (const pair of found.pairs) pairs.push(pair);
-        return { revision: found.revision, pairs };
+        return { revision: found.revision, pairs: await Array.fromAsync(found.pairs) };
       } catch (error) {
         const isClosed = limits !== null || signal.aborted || this.isEnded;
         if (isClosed || !(error instanceof QuorateError) || error.retry === 'never') throw error;

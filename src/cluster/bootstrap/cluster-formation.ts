@@ -454,10 +454,8 @@ export class ClusterFormation {
   #enter(membership: Membership, base: LogBase, done: (opened: OpenedLog) => void): void {
     if (this.#isClosed) return;
     const { directory, fatal } = this.#deps;
-    let ended = (): void => {};
-    this.#entering = new Promise((resolve) => {
-      ended = resolve;
-    });
+    const { promise, resolve: ended } = Promise.withResolvers<void>();
+    this.#entering = promise;
     // A server that stops gives up waiting for space. Its next start enters the cluster again.
     const isAbandoned = (error: DiskError | null): boolean => {
       return this.#isClosed && error !== null && isOutOfSpace(error);

@@ -45,14 +45,14 @@ import { keysOf } from './neighbours.ts';
 export class ServerSecret {
   /** The server's settings, in which `secret` and `secretFile` are always the present ones. */
   readonly config: ServerConfig;
+  readonly #arrival = Promise.withResolvers<void>();
   /** Resolves when the server takes a secret of its account. */
-  readonly isThere: Promise<void>;
+  readonly isThere = this.#arrival.promise;
   readonly #given: ServerConfig;
   readonly #log: Log;
   #secret: NetworkSecret | null;
   #file: string | null;
   #isStandIn: boolean;
-  #arrived = (): void => {};
 
   constructor(given: ServerConfig, log: Log) {
     this.#given = given;
@@ -60,9 +60,6 @@ export class ServerSecret {
     this.#isStandIn = needsSecret(given);
     this.#secret = this.#isStandIn ? newSecret() : given.secret;
     this.#file = given.secretFile;
-    this.isThere = new Promise((resolve) => {
-      this.#arrived = resolve;
-    });
     this.config = Object.defineProperties(
       { ...given },
       {
@@ -114,7 +111,7 @@ export class ServerSecret {
     else this.#secret.change(secret);
     this.#file = file;
     this.#isStandIn = false;
-    this.#arrived();
+    this.#arrival.resolve();
     this.#record();
   }
 

@@ -220,10 +220,8 @@ export class BackupFolder {
     return new BackupFolder(`${this.location}/${name}`, this.#store, this.#keys, path);
   }
 
-  async #list(folder: string, after: string): Promise<readonly string[]> {
-    const names: string[] = [];
-    for await (const name of this.#store.list(this.#path + folder, after)) names.push(name);
-    return names;
+  #list(folder: string, after: string): Promise<readonly string[]> {
+    return Array.fromAsync(this.#store.list(this.#path + folder, after));
   }
 
   async #deleteBefore(folder: string, end: string): Promise<void> {

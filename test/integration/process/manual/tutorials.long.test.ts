@@ -22,7 +22,7 @@ const test = testWith(namespaces(...alone), tool('ip', 'lab'), tool('curl', 'sys
 const separator = '==== next block ====';
 
 function patternOf(shown: string): RegExp {
-  const escaped = shown.trimEnd().replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
+  const escaped = RegExp.escape(shown.trimEnd());
   return new RegExp(`^${escaped.replaceAll('…', '.*')}$`);
 }
 
