@@ -77,9 +77,7 @@ const schedulers = new WeakMap<Clock, Scheduler>();
 
 function schedulerOf(clock: Clock): Scheduler {
   if (clock.source !== undefined) return schedulerOf(clock.source);
-  const scheduler = schedulers.get(clock) ?? new Scheduler();
-  schedulers.set(clock, scheduler);
-  return scheduler;
+  return schedulers.getOrInsertComputed(clock, () => new Scheduler());
 }
 
 /** One kind of work that shares the main thread. Its loop is: `begin`, a step, and more steps until

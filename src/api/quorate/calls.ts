@@ -257,8 +257,5 @@ export function whileServing<R>(
  * the connection's first call. */
 export function perConnection<T>(make: () => T): (call: Pick<Call<never>, 'client'>) => T {
   const all = new WeakMap<object, T>();
-  return ({ client }) => {
-    if (!all.has(client)) all.set(client, make());
-    return all.get(client) as T;
-  };
+  return ({ client }) => all.getOrInsertComputed(client, make);
 }

@@ -128,9 +128,10 @@ export class Meters {
    * string each time. */
   method(name: MethodName): RequestMeter {
     const key = `${name.protocol} ${name.service} ${name.method}`;
-    const meter = this.#methods.get(key) ?? new RequestMeter(name, this.#clock, this.tracer);
-    this.#methods.set(key, meter);
-    return meter;
+    return this.#methods.getOrInsertComputed(
+      key,
+      () => new RequestMeter(name, this.#clock, this.tracer),
+    );
   }
 
   /** Returns a function that finds the meter of a method, for a protocol without services, such as
@@ -138,13 +139,7 @@ export class Meters {
    * a fixed set of names, because meters are never removed. */
   protocol(protocol: MethodName['protocol']): (method: string) => RequestMeter {
     const known = new Map<string, RequestMeter>();
-    return (method) => {
-      let meter = known.get(method);
-      if (meter === undefined) {
-        meter = this.method({ protocol, service: '', method, type: 'unary' });
-        known.set(method, meter);
-      }
-      return meter;
-    };
+    const make = (method: string) => this.method({ protocol, service: '', method, type: 'unary' });
+    return (method) => known.getOrInsertComputed(method, make);
   }
 }

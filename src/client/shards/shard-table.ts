@@ -95,7 +95,7 @@ export class ShardTable {
     } else {
       this.owners.set(shard, { lease, token });
       this.free.delete(shard);
-      this.#shards.set(lease, (this.#shards.get(lease) ?? new Set<number>()).add(shard));
+      this.#shards.getOrInsertComputed(lease, () => new Set()).add(shard);
     }
   }
 

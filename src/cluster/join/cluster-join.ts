@@ -174,9 +174,9 @@ export class ClusterJoin implements Search {
 
   /** The other servers that have answered, each with the addresses that lead to it. */
   get namedPeers(): readonly PeerAddresses[] {
-    const named = new Map<PeerId, readonly string[]>();
+    const named = new Map<PeerId, string[]>();
     for (const { peer, address } of this.#deps.prober.serversAt(this.addresses(), 'accepted')) {
-      named.set(peer, [...(named.get(peer) ?? []), address]);
+      named.getOrInsert(peer, []).push(address);
     }
     return [...named].map(([peerId, at]) => ({ peerId, addresses: at }));
   }

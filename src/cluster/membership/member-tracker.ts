@@ -143,8 +143,7 @@ export class MemberTracker {
     { lastIndex, commit }: CoreStatus,
     { step, isFull }: { readonly step: number; readonly isFull: boolean },
   ): void {
-    const seen = this.#seen.get(id) ?? { ...unseen, match };
-    this.#seen.set(id, seen);
+    const seen = this.#seen.getOrInsertComputed(id, () => ({ ...unseen, match }));
     seen.healthyForMillis = recentlyActive && seen.alive ? seen.healthyForMillis + step : 0;
     seen.alive = recentlyActive;
     seen.silentForMillis = recentlyActive ? 0 : seen.silentForMillis + step;

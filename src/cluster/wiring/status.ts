@@ -352,10 +352,10 @@ export function differingSettings(
   const settingOf = (pair: string): string => pair.split('=')[0] as string;
   const all = new Set(reports.flatMap(({ pairs }) => pairs.map(settingOf)));
   const differences = [...all].sort().flatMap((setting) => {
-    const servers = new Map<string | undefined, readonly string[]>();
+    const servers = new Map<string | undefined, string[]>();
     for (const { name, pairs } of reports) {
       const value = pairs.find((pair) => settingOf(pair) === setting);
-      servers.set(value, [...(servers.get(value) ?? []), name]);
+      servers.getOrInsert(value, []).push(name);
     }
     if (servers.size < 2) return [];
     const unset = servers.get(undefined);

@@ -203,8 +203,7 @@ async function shardsOf(request: NamesRequest, view: View) {
       break;
     }
     if (part === null || find(part.name) < 0) continue;
-    const set = sets.get(part.name) ?? { count: 0, owners: new Map<LeaseId, Owner>() };
-    sets.set(part.name, set);
+    const set = sets.getOrInsertComputed(part.name, () => ({ count: 0, owners: new Map() }));
     // The keys of participants sort before those of shards, so the first key of a lease names it.
     const named = () => ({ key: view.copy(key), value: view.copy(value), lease: String(lease) });
     const owner = set.owners.get(lease) ?? { ...named(), isLeaving: false, shards: [] };

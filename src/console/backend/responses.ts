@@ -51,7 +51,6 @@ export function sendFile(response: ServerResponse, { type, gzip, hash }: PageFil
   const isPacked = /\bgzip\b/.test(String(headers['accept-encoding']));
   const encoding = isPacked ? { 'content-encoding': 'gzip' } : {};
   response.writeHead(isKnown ? 304 : 200, { ...known, ...encoding, 'content-type': type });
-  if (!isPacked && !unpacked.has(gzip)) unpacked.set(gzip, gunzipSync(gzip));
   if (isKnown) response.end();
-  else response.end(isPacked ? gzip : unpacked.get(gzip));
+  else response.end(isPacked ? gzip : unpacked.getOrInsertComputed(gzip, gunzipSync));
 }

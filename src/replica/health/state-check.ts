@@ -154,8 +154,7 @@ export class StateCheck {
   }
 
   #addHash(index: Index, peerId: string, hash: string): void {
-    const known = this.#reported.get(index) ?? new Map<string, string>();
-    this.#reported.set(index, known.set(peerId, hash));
+    this.#reported.getOrInsert(index, new Map()).set(peerId, hash);
     while (this.#reported.size > entriesMax) {
       const oldest = Math.min(...this.#reported.keys());
       this.#reported.delete(oldest);

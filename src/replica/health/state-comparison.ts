@@ -43,7 +43,7 @@ export function comparedMembersOf({ members, voters }: Configuration): readonly 
 export function compareStates(own: string, comparedMembers: readonly StateWitness[]): StateVerdict {
   const byHash = new Map<string, string[]>();
   for (const { name, hash } of comparedMembers) {
-    if (hash !== null) byHash.set(hash, [...(byHash.get(hash) ?? []), name]);
+    if (hash !== null) byHash.getOrInsert(hash, []).push(name);
   }
   for (const [hash, majority] of byHash) {
     if (majority.length * 2 <= comparedMembers.length) continue;

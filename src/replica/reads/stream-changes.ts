@@ -58,8 +58,7 @@ export class StreamChanges
   }
 
   onAppended(stream: string, changed: () => void): () => void {
-    const listeners = this.#listeners.get(stream) ?? new Set();
-    this.#listeners.set(stream, listeners.add(changed));
+    const listeners = this.#listeners.getOrInsertComputed(stream, () => new Set()).add(changed);
     return () => {
       if (listeners.delete(changed) && listeners.size === 0) this.#listeners.delete(stream);
     };
@@ -79,9 +78,8 @@ export class StreamChanges
 
   onDeliverable({ stream, group }: GroupName, wake: () => void): () => void {
     const empty = { name: { stream, group }, wakes: new Set<() => void>(), woken: 0, waiting: 0 };
-    const ofStream = this.#groups.get(stream) ?? new Map<string, Waiters>();
-    const waiters = ofStream.get(group) ?? empty;
-    this.#groups.set(stream, ofStream.set(group, waiters));
+    const ofStream = this.#groups.getOrInsertComputed(stream, () => new Map());
+    const waiters = ofStream.getOrInsert(group, empty);
     waiters.wakes.add(wake);
     this.#wake(waiters);
     return () => {

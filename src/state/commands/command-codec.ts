@@ -98,8 +98,7 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
   // branch, so if a stream has records from this entry, all its appends were executed.
   for (const op of operationsOf(write)) {
     if (op.op !== 'append') continue;
-    const records = byStream.get(op.stream) ?? [];
-    byStream.set(op.stream, records);
+    const records = byStream.getOrInsert(op.stream, []);
     for (const data of op.records) records.push({ data, key: op.key });
   }
   return (stream, offset) => byStream.get(stream)?.[offset] ?? null;

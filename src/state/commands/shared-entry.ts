@@ -137,10 +137,7 @@ export function sharedAppends(entry: Uint8Array): ReadonlyMap<string, readonly U
     if (bytes[0] !== formats.append.code) continue;
     const fields = new ByteReader(bytes, headBytes);
     sessionTag.read(fields);
-    const stream = append.stream.read(fields);
-    const others = byStream.get(stream);
-    if (others === undefined) byStream.set(stream, [bytes]);
-    else others.push(bytes);
+    byStream.getOrInsert(append.stream.read(fields), []).push(bytes);
   }
   return byStream;
 }

@@ -330,9 +330,7 @@ class ValueOrder {
   }
 
   #valueOf(version: KeyVersion): Uint8Array {
-    const value = this.#values.get(version) ?? this.#read(version);
-    this.#values.set(version, value);
-    return value;
+    return this.#values.getOrInsertComputed(version, () => this.#read(version));
   }
 
   #read(version: KeyVersion): Uint8Array {

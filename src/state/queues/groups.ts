@@ -419,8 +419,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   #create(name: GroupName, owner: number, nextSeq: number): Group {
     const group = new Group(this.#parts.streamTable.rows, name, owner, nextSeq);
     this.#willChange(group);
-    const groups = this.#byStream.get(name.stream) ?? new StreamGroups();
-    this.#byStream.set(name.stream, groups);
+    const groups = this.#byStream.getOrInsertComputed(name.stream, () => new StreamGroups());
     groups.set(group);
     this.#groups += 1;
     this.#count(group, 1);

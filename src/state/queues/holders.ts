@@ -58,7 +58,7 @@ export class Holders {
 
   add(lease: LeaseId, group: Group, seq: number): void {
     const { seqs } = this.#change(lease, 1);
-    seqs.set(group, (seqs.get(group) ?? new Set<number>()).add(seq));
+    seqs.getOrInsertComputed(group, () => new Set()).add(seq);
   }
 
   /** Deletes a record that the lease holds. */

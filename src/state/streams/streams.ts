@@ -407,11 +407,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   /** Executes the appends of one entry, which must have passed `validateAppends`. */
   appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[] {
     const byStream = new Map<string, Uint8Array[]>();
-    for (const { stream, records } of appends) {
-      const all = byStream.get(stream) ?? [];
-      byStream.set(stream, all);
-      all.push(...records);
-    }
+    for (const { stream, records } of appends) byStream.getOrInsert(stream, []).push(...records);
     const nextSeqs = new Map<string, number>();
     for (const [name, records] of byStream) {
       nextSeqs.set(

@@ -113,8 +113,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGU
   process.on(signal, () => {});
 }
 process.on('message', (order: Order) => {
-  const command = commands.get(order.id) ?? new GuardedCommand(order);
-  commands.set(order.id, command);
+  const command = commands.getOrInsertComputed(order.id, () => new GuardedCommand(order));
   command.follow(order);
 });
 process.on('disconnect', () => {

@@ -96,7 +96,7 @@ export class SocketOwners {
     if (!this.#isBusy) return;
     const byKey = new Map<string, Question[]>();
     for (const question of open) {
-      for (const key of question.keys) byKey.set(key, [...(byKey.get(key) ?? []), question]);
+      for (const key of question.keys) byKey.getOrInsert(key, []).push(question);
     }
     this.#continue({ pieces: this.#tables.read(), open, byKey, size: open.size, busyMillis: 0 });
   }

@@ -20,9 +20,7 @@ export class FairQueue<Item> {
 
   /** Adds an item. @returns the item that was dropped, possibly this one; null: none was */
   add(host: string, item: Item): Item | null {
-    const items = this.#hosts.get(host);
-    if (items === undefined) this.#hosts.set(host, [item]);
-    else items.push(item);
+    this.#hosts.getOrInsert(host, []).push(item);
     this.#size += 1;
     return this.#size > this.#sizeMax ? this.drop() : null;
   }

@@ -81,13 +81,8 @@ export class MemoryDisk implements Disk {
   afterCrash(fate: (what: string) => Fate): MemoryDisk {
     const names = new Map<string, Content>();
     const survived = new Map<Content, Content>();
-    const surviving = (content: Content): Content => {
-      const known = survived.get(content);
-      if (known !== undefined) return known;
-      const made = content.afterPowerCut(fate);
-      survived.set(content, made);
-      return made;
-    };
+    const surviving = (content: Content): Content =>
+      survived.getOrInsertComputed(content, () => content.afterPowerCut(fate));
     const paths = new Set([...this.#names.keys(), ...this.#durableNames.keys()]);
     for (const path of [...paths].sort()) {
       const now = this.#names.get(path);

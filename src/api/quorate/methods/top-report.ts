@@ -56,9 +56,7 @@ class Estimate implements Counts {
 }
 
 function addTo(all: Map<string, Estimate>, id: string, request: KeptRequest, times: number): void {
-  const estimate = all.get(id) ?? new Estimate(request);
-  all.set(id, estimate);
-  estimate.add(request, times);
+  all.getOrInsertComputed(id, () => new Estimate(request)).add(request, times);
 }
 
 /** This server's part of the response to Top. It has the top rows for every sort order, so that the
@@ -121,8 +119,7 @@ function estimatesOf(activity: Activity) {
       ? []
       : prefixesOf(byteText(target.key), target.space ?? 'keys')) {
       const id = `${target?.space} ${prefix}`;
-      const own = senders.get(id) ?? new Map<string, Estimate>();
-      senders.set(id, own);
+      const own = senders.getOrInsertComputed(id, () => new Map());
       addTo(prefixes, id, request, times);
       addTo(own, sender, request, times);
     }

@@ -117,7 +117,7 @@ export function initialCluster(
   const members = new Map<string, URL[]>();
   for (const member of itemsOf(text === initialClusterDefault ? '' : text)) {
     const [name = '', url = ''] = member.split('=').map((part) => part.trim());
-    members.set(name, [...(members.get(name) ?? []), urlOf('initial-cluster', url)]);
+    members.getOrInsert(name, []).push(urlOf('initial-cluster', url));
   }
   if (members.size > 0 && !members.has(id))
     throw invalidInput(`initial-cluster has no member ${id}`);

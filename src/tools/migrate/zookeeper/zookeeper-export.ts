@@ -91,8 +91,7 @@ function* nodesOf(tree: ReadableTree): Generator<readonly [Znode, number]> {
   let last = 0;
   for (const node of tree.all()) {
     const digest = hash('sha256', node.acl.load(), 'base64');
-    if (!numbers.has(digest)) numbers.set(digest, ++last);
-    yield [node, numbers.get(digest) as number];
+    yield [node, numbers.getOrInsertComputed(digest, () => ++last)];
     if (numbers.size === knownAclsMax) numbers.clear();
   }
 }
