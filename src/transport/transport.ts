@@ -23,7 +23,7 @@ export type PeerId = string;
  *  - `control`    handshakes, joining, addresses; small; a full queue rejects,
  *  - `gossip`     probes and gossip messages; small; a full queue drops the oldest frame,
  *  - `snapshot`   snapshots for members that are too far behind for entries; a full queue rejects,
- *  - `messages`   broadcasts and calls of programs; a full queue rejects. Version 0.1.0 lacks it.
+ *  - `messages`   broadcasts and calls of programs; a full queue rejects.
  */
 export type Channel =
   'consensus' | 'entries' | 'forward' | 'control' | 'gossip' | 'snapshot' | 'messages';
@@ -156,9 +156,6 @@ export interface Transport {
   /** Broadcasts to all servers with this cluster name, at most 32 KiB. Best effort: a message may
    * be lost, duplicated or delayed. */
   publish(bytes: Uint8Array): void;
-  /** Publishes a frame by gossipsub to these linked peers, in order with the other frames of the
-   * channel `messages`, on which it arrives. Those must not begin with the byte 0x12. */
-  broadcast(peers: readonly PeerId[], frame: Uint8Array): void;
   gossipSent(): GossipSent;
   /** Sends the handshake to all linked peers again, because it has changed. */
   repeatHandshake(): void;

@@ -1,7 +1,7 @@
 /**
- * Carries the messages of programs between members, without the log. A broadcast is published by
- * gossipsub, and a call goes straight to its receiver. Where two members have no link, one is
- * dialled, and a third member relays meanwhile. outbox.ts and inbox.ts keep the order and the
+ * Carries the messages of programs between members, without the log. Each goes straight to its
+ * receivers, and a broadcast is encoded once for all of them. Where two members have no link, one
+ * is dialled, and a third member relays meanwhile. outbox.ts and inbox.ts keep the order and the
  * limits; server/fleet knows what the bytes mean.
  *
  * Invariant: only members send and relay messages, and none goes to a server of 0.1.0, which would
@@ -36,7 +36,7 @@ const windowsBytes = 4 * 1024 * 1024;
 export interface MessengerDeps {
   readonly clock: Clock;
   readonly rng: Rng;
-  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'send' | 'broadcast'>;
+  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'send'>;
   readonly peers: Pick<Peers, 'self' | 'want' | 'peerHandshake' | 'maySpeakFor'>;
   readonly gossip: Pick<Gossip, 'members' | 'relays' | 'record'>;
   readonly roster: Pick<Roster, 'members' | 'onChanged'>;
@@ -170,8 +170,8 @@ export class Messenger {
       }
     }
     if (receivers.length === 0) return lost;
-    const linked = receivers.map(({ to }) => to);
-    transport.broadcast(linked, encodeEnvelope({ type: 'shared', receivers, sender, message }));
+    const frames = [encodeEnvelope({ type: 'shared', receivers, sender, message })];
+    for (const { to } of receivers) if (!transport.send(to, 'messages', frames)) lost.push(to);
     return lost;
   }
 

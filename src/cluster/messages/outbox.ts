@@ -146,7 +146,7 @@ export class Outbox {
     }
   }
 
-  /** The streams besides `first` that can send an item now, so that it is published only once. */
+  /** The streams besides `first` that can send an item now, so that it is encoded only once. */
   #alsoReady(item: Item, first: Stream): readonly Stream[] {
     if (item.waits === 1) return [];
     return [...this.#streams.values()].filter((stream) => {

@@ -139,7 +139,7 @@ const channelRules: Readonly<Record<Channel, QueueRules>> = {
   gossip: { frameBytesMax: 64 * kibibyte, queuedBytesMax: mebibyte, overflow: 'dropOldest' },
   snapshot: { frameBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
   messages: {
-    // Gossipsub's envelope needs extra space.
+    // A broadcast of 0.2 has a wrapper (envelope-codec.ts), which needs extra space.
     frameBytesMax: envelopeBytesMax + kibibyte,
     queuedBytesMax: 8 * mebibyte,
     overflow: 'reject',

@@ -228,10 +228,6 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     return true;
   }
 
-  broadcast(peers: readonly PeerId[], frame: Uint8Array): void {
-    for (const peer of peers) this.send(peer, 'messages', [frame]);
-  }
-
   publish(bytes: Uint8Array): void {
     if (this.process.isUp && this.handlers !== null) {
       this.#flood(this.network.nextPublication(), bytes.slice());

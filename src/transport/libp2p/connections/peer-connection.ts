@@ -83,8 +83,6 @@ export interface PeerConnectionDeps {
   readonly copies: CopyDetector;
   /** The handlers of the code that uses the transport; null once the transport stops. */
   owner(): TransportHandlers | null;
-  /** Takes the frames of the channel `messages`, of which some are for gossipsub. */
-  messages(frames: readonly Uint8Array[]): void;
   /** Returns this server's current handshake, to send to the peer. */
   handshake(): Handshake;
   /** Opens a second libp2p connection to the other end. Rejects with a one-line message. */
@@ -140,9 +138,6 @@ export class PeerConnection implements RunConnection {
   #rejectReason: string | null = null;
   /** Closes the libp2p connections of a rejected peer; null: they are not waiting for that. */
   #linger: Timer | null = null;
-  /** The channel `messages` opens only with its first frame. A server of 0.1.0 lacks its protocol,
-   * and a stream that fails ends the connection. */
-  #hasMessages = false;
   #ended = false;
 
   constructor(connection: Connection, origin: LinkPath, deps: PeerConnectionDeps) {
@@ -238,10 +233,6 @@ export class PeerConnection implements RunConnection {
   /** Queues frames for sending.
    * @returns false: the channel's full queue has rejected them, or the connection has ended */
   send(channel: Channel, frames: readonly Uint8Array[]): boolean {
-    if (channel === 'messages' && !this.#hasMessages) {
-      this.#hasMessages = true;
-      if (this.#bulk !== null) this.#open(channel, this.#bulk);
-    }
     return !this.#ended && this.writers[channel].push(frames);
   }
 
@@ -403,9 +394,7 @@ export class PeerConnection implements RunConnection {
       this.#bulk = null;
       this.end('its second connection closed');
     });
-    for (const channel of bulkChannels) {
-      if (channel !== 'messages' || this.#hasMessages) this.#open(channel, connection);
-    }
+    for (const channel of bulkChannels) this.#open(channel, connection);
     this.#deps.changed();
   }
 
@@ -460,8 +449,7 @@ export class PeerConnection implements RunConnection {
           return this.end(`a frame on ${channel} before the handshake`);
         }
         meters.peerBytesReceived += lengthOf(frames);
-        if (channel === 'messages') this.#deps.messages(frames);
-        else owner()?.frames(this.peer, channel, frames);
+        owner()?.frames(this.peer, channel, frames);
       },
       signal: (signal) => {
         // If both sides reject, each would otherwise wait for the other to close.
