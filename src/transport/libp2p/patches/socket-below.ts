@@ -8,7 +8,7 @@ import { Socket } from 'node:net';
 import type { Connection } from '@libp2p/interface';
 import { assert } from '../../../base/assert.ts';
 
-/** Internals of a connection of libp2p 3.3. */
+/** Internals of a connection of libp2p. */
 interface Inside {
   readonly maConn?: object;
 }

@@ -4,8 +4,7 @@
  * allocations, and the cipher one call per buffer (docs/dev/internals.md). While the stream
  * is full, frames wait here, where they are limited, and not inside libp2p, where they are not.
  *
- * Invariant: `#queuedBytes` is the size of all frames not yet passed to the stream. It uses the
- * `drain` event, because `stream.onDrain()` waits only once (docs/dev/internals.md).
+ * Invariant: `#queuedBytes` is the size of all frames not yet passed to the stream.
  */
 
 import type { Stream } from '@libp2p/interface';

@@ -119,7 +119,7 @@ test('a full stream gets nothing more until it has drained, again and again', as
   }
   assert.is(stream.writes.length, 1);
   for (let round = 2; round < 20; round++) {
-    // One write fits, then it is full once more: trap 1 is a drain that is waited for only once.
+    // One write fits, then it is full once more: the writer must wait for each drain.
     stream.drain(1);
     await turn();
     assert.is(stream.writes.length, 2, `round ${round}`);
