@@ -94,6 +94,7 @@ test('a server that leads is ready, and tells how full it is', async () => {
     assert.is(metric(text, 'quorate_overflows_total{of="state"}'), 0);
     assert.ok(metric(text, 'quorate_applied_index') > 1);
     assert.ok(metric(text, 'process_resident_memory_bytes') > 0);
+    assert.not.match(text, 'nodejs_eventloop_utilization', 'nothing samples these metrics');
     const [, status] = await ask(`${pages}/status`);
     assert.is(JSON.parse(status).self.role, 'leader');
     assert.is((await ask(`${pages}/nothing`))[0], 404);
