@@ -4,6 +4,7 @@
 
 // time limit: 240 s
 
+import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import ts from 'typescript';
 import { test } from 'uvu';
@@ -51,12 +52,13 @@ function parseProject(): ts.ParsedCommandLine {
   return ts.parseJsonConfigFileContent(config, ts.sys, '.');
 }
 
-/** Promises that are dropped in lines 2 and 7. */
+/** Promises that are dropped in lines 2, 7 and 9. uvu would count that false property as passed. */
 const sample = {
   path: 'sample.ts',
   text:
     'async function f() {}\nf();\nawait f();\nvoid f();\nf().catch(() => 1);\n' +
-    'f().then(f, f).finally(() => 1);\nf().finally(() => 1);\nexport {};\n',
+    'f().then(f, f).finally(() => 1);\nf().finally(() => 1);\n' +
+    "import * as fc from 'fast-check';\nfc.assert(fc.property(fc.nat(), () => false));\n",
 };
 
 test('no test and no source drops a promise, and one that is dropped is seen', () => {
@@ -71,8 +73,14 @@ test('no test and no source drops a promise, and one that is dropped is seen', (
   assert.equal(floatingPromises(program, [sample.path]), [
     'sample.ts: line 2: a promise that nobody waits for',
     'sample.ts: line 7: a promise that nobody waits for',
+    'sample.ts: line 9: a promise that nobody waits for',
   ]);
   assert.is(floatingPromises(program, fileNames).join('\n'), '');
+});
+
+test('the linter, which is sooner but sees fewer of them, looks for them in every file', () => {
+  const levels = readFileSync('biome.json', 'utf8').match(/"noFloatingPromises": .*"/g);
+  assert.equal(levels, ['"noFloatingPromises": "error"']);
 });
 
 test.run();

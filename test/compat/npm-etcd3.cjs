@@ -62,6 +62,6 @@ async function failover() {
   assert.equal((await client.cluster.memberList({})).members.length, 3);
 }
 
-keys()
+void keys()
   .then(failover)
   .then(() => process.exit(0));
