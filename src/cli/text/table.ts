@@ -13,11 +13,13 @@ export async function table(
   rows: readonly (readonly string[])[],
 ): Promise<string> {
   const { default: stringWidth } = await import('string-width');
-  // `stringWidth` alone would take a minute for some hundred megabytes of values.
-  const cellOf = (given: string) => {
-    if (narrow.test(given)) return { text: given, width: given.length };
-    const text = printable(given);
-    return { text, width: stringWidth(text) };
+  const last = rows.reduce((most, row) => Math.max(most, row.length), head.length) - 1;
+  // `stringWidth` would take a minute for some hundred megabytes. Values are in the last column,
+  // which needs no padding.
+  const cellOf = (given: string, at: number) => {
+    const isNarrow = narrow.test(given);
+    const text = isNarrow ? given : printable(given);
+    return { text, width: at === last ? 0 : isNarrow ? text.length : stringWidth(text) };
   };
   const lines = (head.length > 0 ? [head, ...rows] : rows).map((row) => row.map(cellOf));
   const widths: number[] = [];
