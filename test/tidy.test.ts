@@ -185,6 +185,16 @@ const rules: readonly Rule[] = [
     samples: [{ path: 'src/x.ts', text: 'socket.getPeerX509Certificate();\n' }],
   },
   {
+    says: "a thread or a process of Node is started so that it sends no messages of Node's own",
+    over: /^src\/(?!storage\/store\/start-helper\.ts$).*\.ts$/,
+    faults: ({ text }) =>
+      linesWith(text, /\bnew Worker\(|\bfork\(|\bprocess\.execPath\b/, 'use start-helper.ts'),
+    samples: ['new Worker(path);', 'fork(path);', 'spawn(process.execPath, []);'].map((text) => ({
+      path: 'src/x.ts',
+      text,
+    })),
+  },
+  {
     says: 'a test file runs each of its suites',
     over: /^test\/.*\.test\.ts$/,
     faults: unrunSuites,

@@ -4,8 +4,13 @@
 
 import { isSea } from 'node:sea';
 import { fileURLToPath } from 'node:url';
+import { startNode } from '../storage/store/start-helper.ts';
 
 /** Node's arguments before those of `quorate`: the program file. The single executable has none. */
-export const ownProgram: readonly string[] = isSea()
+const ownProgram: readonly string[] = isSea()
   ? []
   : [fileURLToPath(new URL('../../bin/quorate.js', import.meta.url))];
+
+/** Runs `quorate` with these arguments, in a new process. */
+export const startOwnProgram: typeof startNode = (args, options) =>
+  startNode([...ownProgram, ...args], options);

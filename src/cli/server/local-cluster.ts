@@ -6,14 +6,14 @@
  * is killed by SIGKILL. Even then the servers end.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
 import { CommandError, hasCode } from '../../base/errors.ts';
 import { defaultTargets, localTargets } from '../../client/default-targets.ts';
 import { isOwnAccountHidden } from '../../server/auth/local-accounts.ts';
-import { ownProgram } from '../../server/own-program.ts';
+import { startOwnProgram } from '../../server/own-program.ts';
 import { checkPort } from '../../server/process/port-check.ts';
 import { print, secretOf } from '../common/context.ts';
 import { UsageError } from '../common/error-text.ts';
@@ -214,7 +214,7 @@ class LocalCluster {
       ...accounts,
       ...process.env,
     }).filter(([name]) => !name.startsWith('QUORATE_') || settings.includes(name));
-    const child = spawn(process.execPath, [...ownProgram, 'start', ...args, '--no-mdns'], {
+    const child = startOwnProgram(['start', ...args, '--no-mdns'], {
       // Each server has its own process group, so that Ctrl-C on the terminal reaches only this
       // process.
       detached: true,

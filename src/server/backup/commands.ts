@@ -7,7 +7,7 @@
  * of output, or by `reportProgress`.
  */
 
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import * as os from 'node:os';
@@ -16,7 +16,7 @@ import { createInterface } from 'node:readline';
 import { portOf } from '../../base/encoding/addresses.ts';
 import { unlessThrown } from '../../base/errors.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
-import { ownProgram } from '../own-program.ts';
+import { startOwnProgram } from '../own-program.ts';
 import { localAddress } from '../remote-status.ts';
 import type { ServerConfig } from '../settings/config.ts';
 
@@ -140,7 +140,7 @@ export function runSnapshotCommand(
   const env = { ...own, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const child = spawn(process.execPath, [...ownProgram, 'snapshot', ...args, '--json'], {
+    const child = startOwnProgram(['snapshot', ...args, '--json'], {
       env,
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
     }) as ChildProcessWithoutNullStreams;

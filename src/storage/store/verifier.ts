@@ -9,7 +9,7 @@
  * the end the tally must equal the totals that the file stores.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreError } from '../../base/store.ts';
 import { addonPath } from './addon-path.ts';
@@ -17,6 +17,7 @@ import { verifierSource } from './helper-sources.ts';
 import { damageIn } from './lmdb-pages.ts';
 import { totalsKey } from './record-cursor.ts';
 import { addTo, isSameTally, type Tally } from './record-totals.ts';
+import { startNode } from './start-helper.ts';
 import { storeError, toThrow } from './store-error.ts';
 import { currentFile } from './store-files.ts';
 import type { Slice, SliceRequest, SliceResponse } from './verifier-main.ts';
@@ -114,7 +115,7 @@ export class Verifier {
   constructor(options: VerifyOptions) {
     this.#options = options;
     // "-" reads the program from standard input. The single executable has it inside.
-    const child = spawn(process.execPath, ['-'], {
+    const child = startNode(['-'], {
       stdio: ['pipe', 'ignore', 'ignore', 'ipc'],
       // biome-ignore lint/style/noProcessEnv: Node may need it to start, but not with our options.
       env: { ...process.env, NODE_OPTIONS: '--max-semi-space-size=1', NODE_V8_COVERAGE: '' },

@@ -5,8 +5,9 @@
  * Invariant: if no guard can be started, this process kills its commands itself.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { CommandError } from '../../base/errors.ts';
+import { startNode } from '../../storage/store/start-helper.ts';
 import { machineMillis, type Order, type Report } from './guard-messages.ts';
 import { guardSource } from './guard-source.ts';
 import { idsVariable, ProcessTree } from './process-tree.ts';
@@ -62,7 +63,7 @@ export class Guard {
   async #start(): Promise<void> {
     this.#process = null;
     // "-" reads the program from standard input. The single executable has it inside.
-    const child = spawn(process.execPath, ['-', 'guard'], {
+    const child = startNode(['-', 'guard'], {
       stdio: ['pipe', 'ignore', 'ignore', 'ipc'],
       detached: true,
       cwd: '/',

@@ -1,0 +1,25 @@
+/**
+ * Starts all threads and processes of Node that Quorate needs.
+ *
+ * Invariant: each message of such a helper comes from our code. Under `node --watch`, a variable in
+ * the environment makes Node report each module that it loads, over the same channel. A parent
+ * would take that report for an answer.
+ */
+
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
+
+/** Runs a CommonJS script in a thread. The thread gets neither the environment nor the options of
+ * this process, such as loaders and profilers. */
+export function startThread(script: string, options: WorkerOptions = {}): Worker {
+  return new Worker(script, { ...options, eval: true, execArgv: [], env: {} });
+}
+
+/** Runs this process's Node, or the single executable, with these arguments. */
+export function startNode(
+  args: readonly string[],
+  options: SpawnOptions & { readonly env: NodeJS.ProcessEnv },
+): ChildProcess {
+  const env = { ...options.env, WATCH_REPORT_DEPENDENCIES: undefined };
+  return spawn(process.execPath, args, { ...options, env });
+}
