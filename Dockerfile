@@ -1,6 +1,6 @@
 # The image of a server. docs/deploy/README.md explains how to use it.
 
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /quorate
 COPY package.json package-lock.json .npmrc ./
 COPY bin/packages bin/packages
@@ -8,7 +8,7 @@ RUN npm ci --ignore-scripts --no-progress --include-workspace-root --workspace b
 COPY . .
 RUN npm pack && npm install --global --prefix /installed quorate-*.tgz
 
-FROM node:24-slim
+FROM node:26-slim
 COPY --from=build /installed /usr/local
 RUN install --directory --owner=node --group=node --mode=700 /data /secret
 USER node

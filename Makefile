@@ -63,15 +63,17 @@ unknown = $(filter-out $(if $(filter 0,$(MAKELEVEL)),,EXCEPT),$(sort \
   $(foreach name,$(given),$(if $(findstring $$($(name)),$(value server_flags)),,$(name))) \
   $(filter PEER peer peers,$(.VARIABLES))))
 
+node_min := $(shell sed -n 's/.*"node": ">=\([0-9]*\)".*/\1/p' package.json)
+
 # $(call prepare,TARGET): makes TARGET, one make at a time, so that servers started together on a
 # fresh clone do not install and build over each other. npm inherits the lock, because it still
 # deletes files for a while after Ctrl-C. Where flock is missing, a directory is the lock; one left
 # by a killed make is to be removed by hand, and the message says so.
 define prepare
-@command -v node >/dev/null 2>&1 || \
-  { echo "Quorate needs Node.js 20.17 or newer: no 'node' found on the PATH" >&2; exit 1; }; \
-node -e 'var v = process.versions.node.split("."); process.exit(v[0] > 20 || (v[0] == 20 && v[1] >= 17) ? 0 : 1)' || \
-  { echo "Quorate needs Node.js 20.17 or newer: this is $$(node --version)" >&2; exit 1; }; \
+@needs="Quorate needs Node.js $(node_min) or newer"; \
+found=$$(node -p process.versions.node) || \
+  { echo "$$needs, but no 'node' runs from the PATH" >&2; exit 1; }; \
+[ "$${found%%.*}" -ge $(node_min) ] || { echo "$$needs, but this is $$found" >&2; exit 1; }; \
 if command -v flock >/dev/null 2>&1; then \
   flock -n -E 75 .make.lock $(MAKE) -s $(1); code=$$?; \
   if [ $$code -eq 75 ]; then \
@@ -161,11 +163,8 @@ check-proto: generated
 check-workflows:
 	PATH="$$PATH:$(TOOLS)-actionlint/bin" actionlint
 
-# Installs the package on other versions of Node, and the last commit from git.
-check-package: build test-packages
-	for version in 20.17 22 24; do \
-	  npx --yes --package=node@$$version -- node test/run.ts process/package || exit 1; \
-	done
+# Installs the last commit from git.
+check-package:
 	@directory=$$(mktemp -d); trap 'rm -rf "$$directory"' EXIT; \
 	cd "$$directory" && npm install "git+file://$(CURDIR)" && node_modules/.bin/quorate --version
 
@@ -297,7 +296,7 @@ $(SITE)/node_modules/.package-lock.json: $(SITE)/package-lock.json
 	@touch $@
 
 executable: build
-	@npx --yes --package=node@26 -- node bin/build-executable.js $(call flag,,$(NODE_FILE))
+	@node bin/build-executable.js $(call flag,,$(NODE_FILE))
 
 clean: ## Remove what was built; dependencies and data stay
 	@rm -rf dist coverage

@@ -1,7 +1,7 @@
 /**
- * Puts the built program and Node itself into one file, for machines without Node. `make
- * executable` runs it with a Node that can do this. The first argument may name the file `node` of
- * another platform, in the same version. LMDB_ADDON must then name the addon for that platform.
+ * Puts the built program and Node itself into one file, for machines without Node. The first
+ * argument may name the file `node` of another platform, in the same version. LMDB_ADDON must then
+ * name the addon for that platform.
  */
 
 import { execFileSync } from 'node:child_process';

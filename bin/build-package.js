@@ -8,7 +8,14 @@ import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { bundle, compiling, earlierFiles, program, withCompiledImports } from './bundle.js';
+import {
+  bundle,
+  checkingNode,
+  compiling,
+  earlierFiles,
+  program,
+  withCompiledImports,
+} from './bundle.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
 const adapter = 'server/fleet/socket-io';
@@ -19,7 +26,7 @@ copyTypes('index.d.ts');
 copyTypes(`${adapter}.d.ts`);
 await commentSettings();
 copyTypesForRequire();
-const library = await bundle('index', 'dist/index.js');
+const library = await bundle('index', 'dist/index.js', checkingNode);
 await bundleCommonJs();
 await bundleAdapter('esm', 'js');
 await bundleAdapter('cjs', 'cjs');
@@ -69,7 +76,7 @@ function bundleCommonJs() {
     bundle: true,
     format: 'cjs',
     platform: 'node',
-    target: 'node20.17',
+    target: checkingNode.target,
     supported: { 'dynamic-import': false },
     define: { 'import.meta.url': 'ownUrl' },
     banner: { js: `'use strict';\nconst ownUrl = require('node:url').pathToFileURL(__filename);` },
@@ -83,7 +90,8 @@ function bundleAdapter(format, extension) {
     entryPoints: [`dist/${adapter}.js`],
     outfile: `${program}/socket-io.${extension}`,
   };
-  return build({ ...compiling, ...files, bundle: true, packages: 'external', format });
+  const options = { ...compiling, ...checkingNode, ...files };
+  return build({ ...options, bundle: true, packages: 'external', format });
 }
 
 /** Writes which packages are inside: their licences for people, and a CycloneDX list for scanners

@@ -13,12 +13,30 @@ import { build } from 'esbuild';
 /** The directory of the bundles. */
 export const program = 'dist/program';
 
+const { engines } = JSON.parse(fs.readFileSync(new URL('../package.json', import.meta.url)));
+const nodeMin = Number(engines.node.replace('>=', ''));
+const needs = `Quorate needs Node.js ${nodeMin} or newer`;
+
 /** The options of esbuild for code that Node runs. */
 export const compiling = {
-  target: 'node26',
+  target: `node${nodeMin}`,
   sourcemap: true,
   sourcesContent: false,
   logLevel: 'warning',
+};
+
+/**
+ * The options that make the library say on an older Node what it needs. Node parses all imported
+ * files before it runs one, so the library keeps to older syntax, which Jest's tools need too.
+ * Node then runs a file after those that it imports, so each file begins with the check.
+ */
+export const checkingNode = {
+  target: 'es2022',
+  banner: {
+    js: `'use strict';
+if (parseInt(process.versions.node) < ${nodeMin})
+  throw new Error('${needs}, but this is ' + process.versions.node);`,
+  },
 };
 
 /** The source imports `.ts` files, and dist has only what was compiled from them. */
@@ -53,11 +71,13 @@ const addonLoaders = ['addon-path.js', 'lmdb-file.js'];
  * Makes few files: a server had to read 800 at each start, which took two thirds of the time. The
  * library shares none with the command, whose many parts would split a client into 40 files.
  * @param name of the first file; the names of the others begin with it
+ * @param options of esbuild
  * @returns for each file that it has written, the files that it was made from
  */
-export async function bundle(name, entryPoint) {
+export async function bundle(name, entryPoint, options = {}) {
   const { metafile } = await build({
     ...compiling,
+    ...options,
     entryPoints: { [name]: entryPoint },
     outdir: program,
     chunkNames: `${name}-[name]-[hash]`,

@@ -19,11 +19,11 @@ Usage: bin/install-tools.sh GROUP ...
     actionlint   for the workflows of GitHub; needs micromamba
     lab          ip, tc, nsenter, iptables, mkfs.ext4, ...
     shells       bash, zsh and fish, for completion
-    system       openssl, curl, script, unshare, lsof, perl, python3, systemd-analyze and libfaketime
+    system       openssl, curl, script, unshare, lsof, perl, python3, systemd-analyze, libfaketime and dpkg-dev
   outside      etcd's client for Go and kazoo, for `make lab SCENARIO=outside`
   bench        etcd with its benchmark, ZooKeeper, Serf, Redis, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
-  podman       Podman, Compose and Node.js 24, for test/containers without Docker; needs micromamba
+  podman       Podman, Compose and Node.js, for test/containers without Docker; needs micromamba
   kubelet      Kubernetes, containerd, CoreDNS and Helm, for test/containers; needs micromamba
 
 Debian's packages are installed with apt-get, through sudo unless you are root. Other versions go
@@ -225,7 +225,7 @@ install_groups() {
     actionlint) conda_forge "$tools-actionlint" actionlint actionlint shellcheck ;;
     lab) packages iproute2 util-linux mount e2fsprogs perl-base python3 iptables ;;
     shells) packages bash zsh fish ;;
-    system) packages openssl curl tar bsdutils util-linux lsof procps perl-base python3 systemd libfaketime ;;
+    system) packages openssl curl tar bsdutils util-linux lsof procps perl-base python3 systemd libfaketime dpkg-dev ;;
     outside)
       install_groups lab system
       packages python3-kazoo
@@ -247,7 +247,7 @@ install_groups() {
       packages podman netavark aardvark-dns catatonit iproute2 iptables
       once "$cache/runc" unpack_package runc
       conda_forge "$tools-compose" docker-compose docker-compose
-      conda_forge "$tools-node" node nodejs=24
+      conda_forge "$tools-node" node "nodejs=$(node -p 'parseInt(process.versions.node)')"
       ;;
     kubelet)
       install_groups etcd helm

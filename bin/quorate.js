@@ -5,25 +5,19 @@
  * who asks what they do: profilers (QUORATE_MODULES) and V8's coverage.
  */
 
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
-const wanted = [20, 17];
-const found = process.versions.node.split('.').map(Number);
-const isOld = found[0] < wanted[0] || (found[0] === wanted[0] && found[1] < wanted[1]);
+// The same as in package.json, which the single executable does not have.
+const nodeMin = 26;
+const { node } = process.versions;
 const wantsModules = process.env.QUORATE_MODULES || process.env.NODE_V8_COVERAGE;
 const modules = new URL('../dist/cli/main.js', import.meta.url);
 // The published package does not have them.
 const main = wantsModules && existsSync(modules) ? modules : '../dist/program/main.js';
 
-if (isOld) {
-  console.error(
-    'quorate: Node ' +
-      process.versions.node +
-      ' is too old; install Node ' +
-      wanted.join('.') +
-      ' or later',
-  );
+if (Number.parseInt(node, 10) < nodeMin) {
+  console.error(`Quorate needs Node.js ${nodeMin} or newer, but this is ${node}`);
   process.exitCode = 1;
 } else {
   // Scripts that rotate logs send these signals, and systemd sends them to all processes of a unit.
@@ -70,7 +64,7 @@ function listenEarly() {
  */
 function hasMissedOne() {
   try {
-    const status = process.getBuiltinModule('node:fs').readFileSync('/proc/self/status', 'latin1');
+    const status = readFileSync('/proc/self/status', 'latin1');
     const caught = Number.parseInt(/^SigCgt:\s*(\w+)/m.exec(status)[1].slice(-4), 16);
     return (caught & 0x0002) > 0 !== (caught & 0x4000) > 0;
   } catch {

@@ -14,16 +14,11 @@ concurrency:
 
 jobs:
   test:
-    name: Node ${{ matrix.node }}
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # The tools are Debian's. The lab creates namespaces and control groups, and mounts disks.
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
     steps:
       - uses: actions/checkout@v5
@@ -42,7 +37,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version-file: package.json
       - run: make site
       - uses: actions/upload-artifact@v4
         with:

@@ -25,7 +25,7 @@ jobs:
           - worlds-1
     runs-on: ubuntu-24.04
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The step `pods` stores images in /tmp, and cannot do that on an overlay.
       options: --privileged --init --cgroupns=host --volume /tmp
     steps:
@@ -51,7 +51,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version-file: package.json
       - run: make soak ONLY=containers
       - if: always()
         uses: actions/upload-artifact@v4
@@ -71,7 +71,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version-file: package.json
       - uses: actions/download-artifact@v5
         with:
           pattern: soak-*
@@ -95,5 +95,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version-file: package.json
       - run: make audit

@@ -37,8 +37,8 @@ const options = {
   // In megabytes, and never reached. Above this limit Node resets new streams, whereas our memory
   // budget for clients lets them wait.
   maxSessionMemory: 1_000_000,
-  // Turns off nghttp2's limit on resets (options since Node 22.10), because that limit also counts
-  // the resets by which clients end a watch.
+  // Turns off nghttp2's limit on resets, because that limit also counts the resets by which clients
+  // end a watch.
   streamResetBurst: 1_000_000,
   streamResetRate: 1_000_000,
 };
@@ -155,9 +155,9 @@ export class Http2Session {
     });
   }
 
-  /** Node 20 and 22 crash if a session or its socket ends in the middle of a read, and a client can
-   * make Node itself do that. So their `close` and `destroy` are replaced by methods that act after
-   * the read. Source: docs/adr/0023. */
+  /** Node may throw an uncaught error if a session or its socket ends in the middle of a read, and
+   * a client can make Node itself do that. So their `close` and `destroy` are replaced by methods
+   * that act after the read. Source: docs/adr/0023. */
   #deferEnds(): Originals {
     const [session, socket] = [this.#session, this.#socket];
     const closeSession = session.close.bind(session);

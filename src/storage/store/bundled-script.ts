@@ -20,7 +20,6 @@ export function bundledScript(module: URL): string {
       entryPoints: [path],
       bundle: true,
       platform: 'node',
-      target: 'node26',
       write: false,
     }).outputFiles[0]?.text;
   if (text === undefined) throw new Error(`${path} cannot be bundled`);

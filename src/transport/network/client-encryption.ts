@@ -16,7 +16,7 @@ export const clientTls = {
   minVersion: 'TLSv1.3',
   maxVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-  // By default Node 20 chooses the curve P-384, which takes several times as long as X25519.
+  // Node's default, X25519MLKEM768, doubles the CPU time of a handshake.
   ecdhCurve: 'X25519',
   // Session tickets are off. Otherwise a client could resume a session after its key was removed
   // from the secret.

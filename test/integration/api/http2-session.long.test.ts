@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
+import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2';
 import { createConnection } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
@@ -189,26 +189,20 @@ test('a paused call stops its client at its window, which is counted, and goes o
   }
 });
 
-test('5,000 cancelled calls are no flood, and cause GOAWAY only before Node 22.10', async () => {
+test('5,000 cancelled calls are no flood, and cause no GOAWAY', async () => {
   const { front, memory, session, stream, seen } = await streamCall();
   try {
     const codes: number[] = [];
     session.on('goaway', (code) => codes.push(code));
     const others = Array.from({ length: 5000 }, () => session.request(batchHeaders));
     for (const one of [session, stream, ...others]) one.on('error', () => undefined);
-    // The first messages are awaited too. In Node 24, this client would give up its connection
+    // The first messages are awaited too. Node's client would give up its connection
     // if too many of them arrived for calls that it has cancelled.
     await within(60_000, 'the calls', Promise.all(others.map((one) => once(one, 'data'))));
     for (const one of others) one.destroy();
     await eventually('their memory is free', () => memory.usage().used < 10_000, 20_000);
-    const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-    if (major < 22 || (major === 22 && minor < 10)) {
-      await eventually('GOAWAY', () => codes.length > 0, 20_000);
-      assert.equal([codes, seen.isFlood], [[constants.NGHTTP2_INTERNAL_ERROR], false]);
-    } else {
-      const [trailers] = await within(20_000, 'the end', once(stream.end().resume(), 'trailers'));
-      assert.equal([codes, seen.isFlood, trailers['grpc-status']], [[], false, '0']);
-    }
+    const [trailers] = await within(20_000, 'the end', once(stream.end().resume(), 'trailers'));
+    assert.equal([codes, seen.isFlood, trailers['grpc-status']], [[], false, '0']);
   } finally {
     front.leave();
   }

@@ -1,7 +1,6 @@
 /**
  * The package as users get it: packed, installed into an empty directory, from the file and from a
- * registry, and used by the example of the README. `make check-package` runs this on several
- * versions of Node.
+ * registry, and used by the example of the README.
  */
 
 // time limit: 180 s
@@ -183,14 +182,11 @@ for (const module of ['node16', 'preserve']) {
   });
 }
 
-const canRequireModules = (process.features as { readonly require_module?: boolean })
-  .require_module;
-
 /** The words for Node, and the line that loads the package. Jest cannot require modules. */
 const loadings: Readonly<Record<string, readonly [readonly string[], string]>> = {
   import: [['--input-type=module'], "import { connect, createServer } from 'quorate';"],
   'require as in Jest': [
-    canRequireModules ? ['--no-experimental-require-module'] : [],
+    ['--no-require-module'],
     "const { connect, createServer } = require('quorate');",
   ],
 };

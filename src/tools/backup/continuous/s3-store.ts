@@ -39,9 +39,6 @@ export class S3Store implements ObjectStore {
     const [bucket = '', ...folders] = location.slice('s3://'.length).split('/');
     this.#bucket = bucket;
     this.#prefix = folders.map((folder) => folder && `${folder}/`).join('');
-    // Without this variable, the SDK warns every user of Node 20 about its future releases. The
-    // warning does not apply, because our version of the SDK is pinned.
-    process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
   }
 
   renew(): void {
