@@ -76,7 +76,10 @@ test('every method of a client is described, its arguments in their order', () =
     const owner =
       [...classes, Leadership].find(({ prototype }) => name in prototype)?.prototype ?? {};
     const [, words = ''] = /\(([^)]*)\)/.exec(String(Reflect.get(owner, name))) ?? [];
-    const written = words.split(',').map((word) => word.split('=')[0]?.trim());
+    const written = words
+      .replace(/,\s*$/, '')
+      .split(',')
+      .map((word) => word.split('=')[0]?.trim());
     assert.equal(Object.keys(call), written, name);
   }
 });
