@@ -9,9 +9,9 @@
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
-import { MessageLane } from '../../base/message-lane.ts';
 import { bytesOf, costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
+import { MessageLane } from './message-lane.ts';
 
 /** How long a missing message is waited for, milliseconds: more than a relay adds, also between
  * continents. */

@@ -8,10 +8,10 @@
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
-import { MessageLane } from '../../base/message-lane.ts';
 import type { Rng } from '../../base/rng.ts';
 import { bytesOf, costOf, type Message } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
+import { MessageLane } from './message-lane.ts';
 
 /** How often a receiver with a full window is asked for an acknowledgement, milliseconds. The last
  * messages or their acknowledgement may have been lost with a link. */

@@ -3,8 +3,8 @@
  * and probes. Work within the budget is done at once, so a single message never waits.
  */
 
-import type { Clock } from './clock.ts';
-import { Lane } from './scheduler.ts';
+import type { Clock } from '../../base/clock.ts';
+import { Lane } from '../../base/scheduler.ts';
 
 /** The most cost of messages in one turn. Encryption and the rest of asynchronous handlers run
  * after the measured time, so the amount needs a limit too: a thousand small messages. */
