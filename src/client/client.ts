@@ -87,7 +87,6 @@ export function createClient(core: ClientCore): Client {
     keys,
     leases,
     streams,
-    operator,
     closing: consumers.closing,
     cluster: () => cluster.signal,
   };

@@ -29,7 +29,6 @@ import {
   type Term,
 } from '../raft/types.ts';
 import type { Reply } from '../state/commands/commands.ts';
-import { sharedEntriesVersion } from '../state/commands/shared-entry.ts';
 import type { Machine } from '../state/machine.ts';
 import { sessionsMax } from '../state/sessions/sessions.ts';
 import type { MachineVersions } from '../state/versions.ts';
@@ -486,7 +485,7 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       },
       roleChanged: (role, term, leader) => {
         const leads = role === 'leader';
-        this.requests.leaderChanged(leader);
+        this.requests.leaderChanged(leader, () => leads && this.versions.elected());
         this.leaseManager.roleChanged(leads, term, leader);
         this.membership.roleChanged(leads, term, leader);
         this.alarm.roleChanged(leads);
@@ -553,7 +552,6 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       driver: this.#driver,
       port: this.links,
       gate: (command) => this.versions.error(command),
-      sharesEntries: () => this.machine.version >= sharedEntriesVersion,
       quota: (command) => this.quota.admit(command),
       reach: () => this.alarm.reach,
     });

@@ -20,20 +20,28 @@ import type { StatePart } from './state-part.ts';
 export interface MachineVersions {
   /** The newest supported version; all earlier ones are supported too. */
   readonly newest: number;
+  /** The version that every server supports with which this program connects. A leader activates it
+   * without asking the members. */
+  readonly common: number;
   /** Returns the version that introduced the command. */
   neededBy(command: Command): number;
 }
 
-/** The version at the beginning of every log: that of release 0.1.0. */
+/** The version of a state before the first `raiseVersion` of its log. It cannot change, because
+ * every release must apply a log to the same state. */
 export const firstVersion = 1;
 
 /** The newest state machine version that this program supports. Raise the number when you add a
  * command or change the behaviour of `apply`. */
 const newest = 2;
 
+/** The newest version of release 0.2.0, the oldest whose servers may connect. */
+const common = 2;
+
 /** The versions that this program supports. */
 export const machineVersions: MachineVersions = {
   newest,
+  common,
   neededBy: (command) => {
     const { since = firstVersion } = commandFormats[command.op];
     return typeof since === 'number' ? since : since(command as never);

@@ -181,7 +181,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'full-member-evicted-in-vain',
     file: 'src/cluster/membership/planner/eviction.ts',
-    from: 'freeableBytes > neededBytes;',
+    from: 'freeableBytes > input.joinBytes;',
     to: 'freeableBytes >= 0;',
     killer: { file: 'unit/cluster/membership/healing.test.ts', test: 'full of deleted data' },
     why: 'a member with a full disk deletes its data, although the state will not fit again',

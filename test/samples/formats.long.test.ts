@@ -9,11 +9,12 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { migrations } from '../../src/server/migrations/steps.ts';
+import { machineVersions } from '../../src/state/versions.ts';
 import { identityFormat } from '../../src/storage/directory/directory-files.ts';
 import { testWith, tool } from '../requirements.ts';
 import { quorate } from '../support/process/commands.ts';
 import { eventually } from '../support/process/eventually.ts';
-import { type ServerProcess, Servers } from '../support/process/servers.ts';
+import { type ServerProcess, Servers, statusAt } from '../support/process/servers.ts';
 import { filesIn, formatSample, unpack } from './format-samples.ts';
 import { writeFormatSample } from './format-writer.ts';
 import { Build, type Contents, password, readItems } from './items.ts';
@@ -134,7 +135,10 @@ for (const format of [...migrations.map(({ from }) => from), identityFormat]) {
     for (const name of ['a', 'b', 'c']) await servers.place(name);
     await Promise.all(servers.all.map((server) => servers.start(server)));
     await servers.leader();
-    for (const server of servers.all) await assertSame(server, expected);
+    for (const server of servers.all) {
+      await assertSame(server, expected);
+      assert.is((await statusAt(server.address)).machine?.version, machineVersions.newest);
+    }
   });
 
   given('rebuilt', 'a rebuilt cluster has all items, also on a new member', async (situation) => {

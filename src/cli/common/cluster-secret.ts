@@ -21,8 +21,8 @@ export async function secretOfCluster(options: GlobalOptions, id?: string): Prom
   const { kept, problems } = keptSecrets();
   const missing = (why: string) => new QuorateError('NOT_FOUND', [why, ...problems].join('; '));
   const server = id === undefined ? await firstServer(options) : undefined;
-  if (server?.greeting?.isOpen) throw missing(`the server at ${server.address} has no secret`);
-  const ids = id === undefined ? server?.greeting?.keys : [id];
+  if (server?.greeting.isOpen) throw missing(`the server at ${server.address} has no secret`);
+  const ids = id === undefined ? server?.greeting.keys : [id];
   const found = ids === undefined ? kept.length === 1 && kept[0] : withKey(kept, ids);
   if (found) return secretText(found.secret);
   if (ids === undefined && kept.length > 1) {
@@ -42,5 +42,5 @@ async function firstServer(options: GlobalOptions) {
   const { nodeClock } = await import('../../base/node-clock.ts');
   const answers = await greetAll(await checkedTargets(targetsOf(options)), nodeClock);
   // A server that still looks for its secret cannot name one.
-  return answers.find(({ greeting }) => greeting?.isOpen || greeting?.keys.length);
+  return answers.find(({ greeting }) => greeting.isOpen || greeting.keys.length);
 }

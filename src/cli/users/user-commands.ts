@@ -277,7 +277,7 @@ async function enable(context: CommandContext): Promise<void> {
   const { address } = await context.connect();
   const { greetAll } = await import('../../transport/network/greeting.ts');
   const [server] = await greetAll(address === null ? [] : [address], nodeClock);
-  if (server?.greeting?.isOpen !== true) return;
+  if (server?.greeting.isOpen !== true) return;
   process.stderr.write('without a secret, anyone can join the cluster: see quorate secret new\n');
 }
 

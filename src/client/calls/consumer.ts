@@ -436,7 +436,7 @@ export class Consumer implements DeliveryOwner {
     else if (hasTurn) this.#endTurn();
   }
 
-  /** @param seqs the record that must run alone, if a server of an older version has delivered it */
+  /** @param seqs the record that must run alone, if version 1 of the state machine has delivered it */
   #askForTurn(seqs: readonly number[]): void {
     this.#results.returned.push(...seqs);
     this.#returnPrefetched(Number.POSITIVE_INFINITY);

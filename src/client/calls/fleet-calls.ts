@@ -3,25 +3,13 @@
  * (../shards, ../machine), until it or the client is closed.
  */
 
-import { QuorateError } from '../../base/errors.ts';
 import { takes } from '../arguments.ts';
 import { ReplicatedState } from '../machine/replicated-state.ts';
 import { ShardSet } from '../shards/shard-set.ts';
-import { until } from '../support/abort.ts';
 import type { FleetDeps } from '../support/fleet.ts';
-import type { CallOptions } from '../types/calls.ts';
 import type { MachineOptions, StateMachine } from '../types/machine-shapes.ts';
 import type { ShardHandler, Shards, ShardsOptions } from '../types/shard-shapes.ts';
 import type { Caller } from './caller.ts';
-import { isTemporary } from './holding-loop.ts';
-import type { OperatorCalls } from './operator-calls.ts';
-
-/** The version of the servers' state machine that came with these calls. Older servers know neither
- * their permissions nor their metrics. */
-const fleetVersion = 2;
-
-/** How often the client asks whether that version is active, milliseconds. */
-const askMillis = 50;
 
 /** Something that runs in the background. @internal */
 export interface Running {
@@ -31,7 +19,7 @@ export interface Running {
 }
 
 /** The calls on which a fleet is built. @internal */
-type Parts = Omit<FleetDeps, 'core' | 'upgraded'> & { readonly operator: OperatorCalls };
+type Parts = Omit<FleetDeps, 'core'>;
 
 /** Calls about shards and state machines. */
 export class FleetCalls {
@@ -42,7 +30,7 @@ export class FleetCalls {
   /** @param running what the client stops before it closes @internal */
   constructor(caller: Caller, parts: Parts, running: Set<Running>) {
     this.#caller = caller;
-    this.#deps = { ...parts, core: caller.core, upgraded: this.#upgraded.bind(this) };
+    this.#deps = { ...parts, core: caller.core };
     this.#running = running;
   }
 
@@ -74,8 +62,8 @@ export class FleetCalls {
    * the client is closed.
    * @param name 1 to 200 bytes, without `//` and without `/` at the end
    * @param options the `initial` state, and the function that applies a command to the state
-   * @throws UPGRADE_PENDING if a server or this program is too old; NOT_FOUND if records of the
-   *   machine were deleted.
+   * @throws UPGRADE_PENDING if this program is too old; NOT_FOUND if records of the machine were
+   *   deleted.
    * @example
    * const counter = await client.machine('counter', {
    *   initial: { sum: 0 },
@@ -102,37 +90,5 @@ export class FleetCalls {
     this.#running.add(part);
     void part.ended.then(() => this.#running.delete(part));
     return part;
-  }
-
-  /** Without a time limit, this waits through outages. */
-  async #upgraded(what: string, limits: CallOptions): Promise<void> {
-    const { core, keys, operator } = this.#deps;
-    const { signal = new AbortController().signal, timeoutMillis } = limits;
-    let since = { configurationIndex: -1, millis: 0 };
-    core.holdProcess(true);
-    try {
-      for (; ; await until(signal, (done) => core.clock.after(askMillis, done))) {
-        // After a linearizable read, the server has applied the entry that activates the version.
-        const asking = keys.txn({}, limits).then(() => operator.status(limits));
-        const status = await asking.catch((error: unknown) => {
-          if (timeoutMillis !== undefined || signal.aborted || !isTemporary(error)) throw error;
-          core.refusals.note(limits, 'the wait for an upgrade', error);
-        });
-        if (status === undefined) continue;
-        const { machine, members, configurationIndex } = status;
-        if (machine === null || machine.version >= fleetVersion) return;
-        // A new cluster activates the version when it has heard of all members, and none joins.
-        const millis = core.clock.monotonicMillis();
-        if (configurationIndex !== since.configurationIndex) since = { configurationIndex, millis };
-        const isSure =
-          machine.waitsFor !== null && members.every(({ version }) => version !== null);
-        if (!isSure && millis - since.millis < core.settings.timeoutMillis) continue;
-        const why = machine.waitsFor ?? 'upgrade all servers';
-        const needs = `state machine version ${fleetVersion}, but ${machine.version} is active`;
-        throw new QuorateError('UPGRADE_PENDING', `${what} need ${needs}; ${why}`);
-      }
-    } finally {
-      core.holdProcess(false);
-    }
   }
 }

@@ -60,7 +60,6 @@ export class OperatorCalls {
   /**
    * Returns a `join` for each member that runs now, and then all changes, as the server in use sees
    * them. Works without a leader. A loop that falls behind skips to the present state.
-   * @throws UPGRADE_PENDING while a member runs version 0.1.0.
    * @example
    * for await (const { type, member } of client.watchMembers()) {
    *   console.log(type, member.name, member.tags);

@@ -171,14 +171,15 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
   }
 
   async #run(): Promise<void> {
-    const { core, closing, upgraded, cluster } = this.#deps;
+    const { core, closing, cluster } = this.#deps;
     const { signal: given, timeoutMillis = core.settings.timeoutMillis } = this.#settings;
     const { signal } = this;
     const stops = new FirstAbort([given, closing]);
     const stop = () => this.#end(!this.#isOpen && given?.aborted ? given.reason : closed(), false);
     if (stops.signal.aborted) stop();
     else new AbortWatch(stops.signal, stop);
-    await upgraded('machines', { signal, timeoutMillis }).catch(this.#fail);
+    // The loop below waits through outages, so this read is what fails if no cluster answers.
+    await this.#deps.keys.txn({}, { signal, timeoutMillis }).catch(this.#fail);
     core.holdProcess(true);
     while (!signal.aborted) {
       // A restore ends all work on the former log. Its snapshot would replace other commands.

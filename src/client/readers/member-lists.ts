@@ -3,18 +3,10 @@
  * server after a loss. member-watch.ts makes events of the lists.
  */
 
-import type { ErrorInfo } from '../../base/errors.ts';
 import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.ts';
 import type { ClusterMember } from '../../proto/client/member-events.ts';
-import type { Reply } from '../connection/link.ts';
 import { MemberEvents } from './member-watch.ts';
 import { Reader, type ReaderDeps } from './reader.ts';
-
-/** Takes the place of BAD_REQUEST. The request is empty, so only its method can be unknown. */
-const tooOld: ErrorInfo = {
-  code: 'UPGRADE_PENDING',
-  message: 'the server in use has no events of members yet: upgrade it',
-};
 
 export class MemberLists extends Reader<never> {
   readonly events: MemberEvents;
@@ -28,10 +20,6 @@ export class MemberLists extends Reader<never> {
       (error) => this.events.close(error),
     );
     this.ask();
-  }
-
-  override replied(reply: Reply, id: number): void {
-    super.replied(reply.error?.code === 'BAD_REQUEST' ? { ...reply, error: tooOld } : reply, id);
   }
 
   protected request(): EncodedCall {

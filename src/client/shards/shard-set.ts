@@ -134,7 +134,6 @@ export class ShardSet implements Shards {
 
   async #run(): Promise<void> {
     try {
-      await this.#deps.upgraded('shards', { signal: this.#stop.signal });
       void this.#follow().catch(this.#fail);
       await this.#takePart();
     } catch (error) {

@@ -7,7 +7,6 @@ import type { KeyCalls } from '../calls/key-calls.ts';
 import type { LeaseCalls } from '../calls/lease-calls.ts';
 import type { StreamCalls } from '../calls/stream-calls.ts';
 import type { ClientCore } from '../core.ts';
-import type { CallOptions } from '../types/calls.ts';
 
 /** The parts of a client that shards and machines use. */
 export interface FleetDeps {
@@ -19,8 +18,6 @@ export interface FleetDeps {
   readonly closing: AbortSignal;
   /** Returns a signal that is aborted when the client next moves to another cluster. */
   readonly cluster: () => AbortSignal;
-  /** Waits until the cluster answers. @throws UPGRADE_PENDING if a member is too old for `what` */
-  readonly upgraded: (what: string, limits: CallOptions) => Promise<void>;
 }
 
 /** Where the errors of a set of shards or a machine go. */

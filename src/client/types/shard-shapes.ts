@@ -76,7 +76,7 @@ export interface Shards extends AsyncDisposable {
   /**
    * Resolves when this participant has joined, and every shard has an owner. It has no time limit
    * by default.
-   * @throws CONFLICT if others use another `count`; UPGRADE_PENDING; PERMISSION_DENIED.
+   * @throws CONFLICT if others use another `count`; PERMISSION_DENIED.
    */
   ready(options?: CallOptions): Promise<void>;
   /** The shard of a key: the first four bytes of its SHA-256, big-endian, modulo `count`. */

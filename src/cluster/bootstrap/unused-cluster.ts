@@ -9,7 +9,7 @@
  */
 
 import { describeCluster } from '../../proto/client/cluster-advice.ts';
-import { peerProtocol } from '../../replica/links/peers.ts';
+import { whyIncompatible } from '../../replica/links/peers.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { encodeCommand } from '../../state/commands/command-codec.ts';
 import type { ProbedServer, Search } from '../discovery/address-prober.ts';
@@ -110,10 +110,11 @@ export class UnusedCluster implements Search {
   #found(): readonly FoundServer[] {
     const { prober, peers } = this.#deps;
     return prober.serversAt(this.addresses(), 'rejected').flatMap((server) => {
-      const { clusterId, clusterName, protocol } = server.handshake;
+      const { clusterId, clusterName } = server.handshake;
       const isNameRight = clusterName === peers.self.clusterName;
       const isOther = clusterId !== null && clusterId !== peers.self.clusterId;
-      return isOther && isNameRight && protocol === peerProtocol ? { ...server, clusterId } : [];
+      const isCompatible = whyIncompatible(peers.self, server.handshake) === null;
+      return isOther && isNameRight && isCompatible ? { ...server, clusterId } : [];
     });
   }
 

@@ -16,9 +16,6 @@ import type { PeerId } from '../../transport/transport.ts';
 import type { Gossip } from './gossip.ts';
 import { gossipTiming } from './gossip-options.ts';
 
-/** The version of the state machine whose programs have tags, events and messages. */
-export const fleetVersion = 2;
-
 /** How long a member keeps the health that is shown, although gossip doubts it, milliseconds. The
  * first is a little less than the shortest suspicion, so that a real failure is not delayed. The
  * second is for the records of running members to arrive after this server's start. */
@@ -37,9 +34,6 @@ export interface RosterDeps {
   readonly self: PeerId;
   readonly gossip: Pick<Gossip, 'members' | 'health' | 'record'>;
   readonly peers: Pick<Peers, 'addressesOf'>;
-  /** The active version of the state machine. After a restart without a majority it may be an
-   * earlier one. */
-  readonly activeVersion: () => number;
 }
 
 export class Roster {
@@ -88,20 +82,12 @@ export class Roster {
   }
 
   #build(): Members {
-    const { self, gossip, activeVersion } = this.#deps;
+    const { self, gossip } = this.#deps;
     this.#timer?.cancel();
     // A new member first replays configurations that are older than its admission.
     if (!gossip.members.some(({ peerId }) => peerId === self))
       return { ok: false, error: noCluster };
     this.#judge(gossip.members);
-    const older = gossip.members.filter(({ peerId }) => {
-      return (gossip.record(peerId)?.machineVersion ?? fleetVersion) < fleetVersion;
-    });
-    if (older.length > 0 && activeVersion() < fleetVersion) {
-      const names = older.map(({ name }) => name).join(', ');
-      const message = `tags, member events and messages wait for ${names}: upgrade or remove them`;
-      return { ok: false, error: { code: 'UPGRADE_PENDING', message } };
-    }
     // A server that has lost its disk is a new member, beside a dead one of the same name.
     const byName = new Map<string, ClusterMember>();
     for (const info of gossip.members.toSorted((one, other) => one.id - other.id)) {

@@ -8,7 +8,7 @@
 import { Backoff } from '../../base/backoff.ts';
 import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import { type ClusterContact, chooseCluster } from '../../proto/client/cluster-advice.ts';
-import { peerProtocol } from '../../replica/links/peers.ts';
+import { whyIncompatible } from '../../replica/links/peers.ts';
 import type { ControlMessage } from '../../transport/messages/peer-messages.ts';
 import type { Handshake, PeerId } from '../../transport/transport.ts';
 import type { ProbedServer, ProbeResult, Search } from '../discovery/address-prober.ts';
@@ -190,11 +190,13 @@ export class ClusterJoin implements Search {
    * name. Null if there is no such cluster, or if the clusters there have several names. */
   get otherClusterName(): string | null {
     const servers = this.#deps.prober.serversAt(this.#seeds.addresses, 'accepted', 'rejected');
-    const names = servers.flatMap(({ handshake: { clusterId, clusterName, protocol } }) => {
-      return clusterId !== null && protocol === peerProtocol ? clusterName : [];
+    const { self } = this.#deps.peers;
+    const names = servers.flatMap(({ handshake }) => {
+      const mayJoin = handshake.clusterId !== null && whyIncompatible(self, handshake) === null;
+      return mayJoin ? handshake.clusterName : [];
     });
     const [name = null, ...more] = new Set(names);
-    return more.length > 0 || name === this.#deps.peers.self.clusterName ? null : name;
+    return more.length > 0 || name === self.clusterName ? null : name;
   }
 
   #hasFound(...kinds: readonly Finding['kind'][]): boolean {

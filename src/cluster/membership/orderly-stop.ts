@@ -8,7 +8,6 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
-import { memberReference } from '../../proto/client/member-reference.ts';
 import { isVoter, voteResult } from '../../raft/configuration/quorum.ts';
 import { type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -27,7 +26,7 @@ export interface OrderlyStopDeps {
   readonly clock: Clock;
   readonly transport: Pick<Transport, 'self' | 'isLinked'>;
   readonly gossip: Pick<Gossip, 'record' | 'announceStop'>;
-  readonly control: Pick<Control, 'askToStop' | 'administer'>;
+  readonly control: Pick<Control, 'askToStop'>;
   /** Returns this server's member; null while the server is in no cluster. */
   readonly replica: () => ClusterReplica | null;
 }
@@ -42,8 +41,6 @@ export class OrderlyStop {
   #timer: Timer | null = null;
   /** The leader whose answer is outstanding; `noMember`: none is. */
   #asked: MemberId = noMember;
-  /** Whether this server has led during the handover, or has asked to. */
-  #hadTurn = false;
 
   constructor(deps: OrderlyStopDeps) {
     this.#deps = deps;
@@ -86,34 +83,17 @@ export class OrderlyStop {
   }
 
   #ask(replica: ClusterReplica, leader: MemberInfo): void {
-    const { clock, control, gossip } = this.#deps;
+    const { clock, control } = this.#deps;
     const waitedMillis = Math.round(clock.monotonicMillis() - this.#begunAt);
     if (leader.id === replica.identity.memberId) {
-      this.#hadTurn = true;
       if (replica.membership.mayExit(leader.id, waitedMillis)) this.stop();
       return;
     }
     if (this.#asked === leader.id) return;
-    const record = gossip.record(leader.peerId);
-    if (record !== null && record.phase === undefined) return this.#takeOver(replica, leader.id);
     this.#asked = leader.id;
     control.askToStop(leader.id, waitedMillis, (mayExit) => {
       if (this.#asked === leader.id) this.#asked = noMember;
       if (mayExit) this.stop();
-    });
-  }
-
-  /** A leader of version 0.1.0 moves no vote for a stopping server. So a voter asks it once for the
-   * leadership, and then takes the steps itself. */
-  #takeOver(replica: ClusterReplica, leader: MemberId): void {
-    const { memberId } = replica.identity;
-    const votes = isVoter(replica.core.configuration, memberId);
-    if (this.#hadTurn || !votes || !this.#hasWork(replica)) return this.stop();
-    this.#hadTurn = true;
-    this.#asked = leader;
-    const name = memberReference(memberId);
-    this.#deps.control.administer({ type: 'transferLeader', name }, () => {
-      if (this.#asked === leader) this.#asked = noMember;
     });
   }
 

@@ -4,8 +4,7 @@
  * is dialled, and a third member relays meanwhile. outbox.ts and inbox.ts keep the order and the
  * limits; server/fleet knows what the bytes mean.
  *
- * Invariant: only members send and relay messages, and none goes to a server of 0.1.0, which would
- * close the link. Source: docs/adr/0002.
+ * Invariant: only members send and relay messages. Source: docs/adr/0002.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -22,7 +21,7 @@ import {
 } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
 import type { Gossip } from '../gossip/gossip.ts';
-import { fleetVersion, type Members, type Roster } from '../gossip/roster.ts';
+import type { Members, Roster } from '../gossip/roster.ts';
 import { Inbox } from './inbox.ts';
 import { Outbox, type Outgoing, type Place } from './outbox.ts';
 
@@ -184,10 +183,7 @@ export class Messenger {
       clock.afterTurn(() => this.#received(envelope));
       return true;
     }
-    const mayRelay = (peer: PeerId): boolean =>
-      peer !== from &&
-      peer !== previous &&
-      (gossip.record(peer)?.machineVersion ?? 0) >= fleetVersion;
+    const mayRelay = (peer: PeerId): boolean => peer !== from && peer !== previous;
     const next = transport.isLinked(to) ? to : gossip.relays(to).find(mayRelay);
     if (next === undefined || (next !== to && hops >= hopsMax)) return false;
     return transport.send(next, 'messages', [encodeEnvelope(envelope)]);

@@ -224,8 +224,7 @@ export class ClusterNode {
     const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
     this.#gossip = new Gossip(reported, { ...world, changed: () => this.roster.changed() });
     const gossip = this.#gossip;
-    const activeVersion = (): number => this.#replica?.machine.version ?? 0;
-    this.roster = new Roster({ clock, self: transport.self, gossip, peers, activeVersion });
+    this.roster = new Roster({ clock, self: transport.self, gossip, peers });
     const { messageBytesMax = 16 * 1024 * 1024 } = options;
     const messaging = { ...world, gossip, roster: this.roster, meters: deps.meters };
     this.messenger = new Messenger(messageBytesMax, messaging);

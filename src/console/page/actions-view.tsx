@@ -123,7 +123,7 @@ type Forecast = ResponseOf<'plan'>['removals'][number];
 /** What the leader would do to remove a voter. Undefined: it has not said, or this is no voter. */
 function useRemoval({ memberId }: MemberStatus): { value: Forecast | undefined; why: string } {
   const { value, error } = useLive('plan');
-  const why = error?.message ?? (value ? 'it runs an older version' : 'it has not answered yet');
+  const why = error?.message ?? 'it has not answered yet';
   return { value: value?.removals.find((one) => one.memberId === memberId), why };
 }
 

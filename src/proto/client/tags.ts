@@ -9,8 +9,8 @@ import { utf8Length } from '../../base/text/utf8.ts';
 /** The tags of a member: at most 32 names with their values, and 1024 bytes in all. */
 export type Tags = Readonly<Record<string, string>>;
 
-/** The limits of one server's tags. Servers of 0.1.0 drop a member record of more than 4 KiB, and
- * the other fields need most of that. */
+/** The limits of one server's tags. A member record has at most 4 KiB, and the other fields need
+ * most of that. */
 const tagsMax = 32;
 const tagBytesMax = 1024;
 

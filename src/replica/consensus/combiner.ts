@@ -35,8 +35,8 @@ const crowdMin = 8;
 const answerMillisMax = 20;
 const returnMillisMax = 2;
 
-/** The errors with which a leader refuses a whole entry although it might accept some of its
- * writes alone: it lacks space, or has not yet applied the version that has shared entries. */
+/** The errors with which a whole entry is refused although its writes might be accepted alone: the
+ * leader lacks space, or a server has not yet applied the version that has shared entries. */
 const refusalCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'STATE_FULL',
   'DISK_FAILED',
@@ -56,8 +56,6 @@ class Batch {
 }
 
 export interface CombinerDeps extends PartDeps<'clock'> {
-  /** Whether the active version of the state machine has shared entries. */
-  readonly isActive: () => boolean;
   /** Whether the voters are near. If not, waiting for an answer would add a long round trip. */
   readonly isNear: () => boolean;
   /** Brings a command into the log, here or through the leader. */
@@ -91,7 +89,7 @@ export class Combiner {
 
   /** Sends a command, alone or with others. */
   execute(command: Uint8Array, answer: Answer): void {
-    const isSmall = command.length <= sharedWriteBytesMax && this.#deps.isActive();
+    const isSmall = command.length <= sharedWriteBytesMax;
     const write = isSmall ? tryDecodeCommand(command) : null;
     // Only a session makes it safe to send a write again after its entry was refused.
     if (write === null || write instanceof WireError || !mayShare(write) || write.tag === null) {

@@ -4,7 +4,8 @@
  * every member supports it (state/cluster/version-outlook.ts).
  *
  * Invariant: a command is in the log only after the entry that activated its version. That entry is
- * proposed only if every member of the configuration has reported that it supports the version.
+ * proposed only if every member of the configuration has reported that it supports the version, or
+ * if no server can connect without supporting it.
  */
 
 import { WireError } from '../../base/encoding/wire-error.ts';
@@ -66,8 +67,8 @@ export class VersionGate {
     const outlook = this.#outlook();
     const why = whyNotNewer(outlook) ?? 'it becomes active in a moment';
     const message = `this needs state machine version ${needed}, but ${version} is active; ${why}`;
-    // Every new cluster begins at the first version. Clients give up after UPGRADE_PENDING, so that
-    // code would fail the first calls of a program although no member is old.
+    // Clients give up after UPGRADE_PENDING, so that code would fail their calls after a start
+    // although no member is old.
     const isEarly = this.#deps.clock.monotonicMillis() - this.#startedAt < recordsMillis;
     const isSoon = outlook.lagging.every(({ newest }) => newest === null && isEarly);
     return { code: isSoon ? 'CHANGE_IN_PROGRESS' : 'UPGRADE_PENDING', message, retryAfterMillis };
@@ -98,27 +99,38 @@ export class VersionGate {
     return versionOutlook(machine.version, members);
   }
 
+  /** Called when this server becomes the leader, before it proposes any other command. Activates
+   * the version that needs no report of another member, so a new cluster begins with it. */
+  elected(): void {
+    const { core, machine } = this.#deps;
+    const { newest, common } = this.#versions;
+    const version = core.status().configuration.members.length === 1 ? newest : common;
+    if (machine.version < version && this.#raising === 0) this.#raise(version);
+  }
+
   /** On the leader, activates a newer state machine version if all members support it. Called once
    * per Raft tick. */
   ticked(): void {
-    const { clock, core, machine, isChanging } = this.#deps;
+    const { clock, log, core, machine, isChanging } = this.#deps;
     if (machine.version >= this.#versions.newest || this.#raising > 0) return;
     const now = clock.monotonicMillis();
     if (now < this.#checkAt) return;
     const { role, committedInTerm } = core.status();
     if (role !== 'leader' || !committedInTerm || isChanging()) return;
     this.#checkAt = now + checkMillis;
-    const { raiseTo } = this.#outlook();
-    if (raiseTo !== null) this.#raise(Math.min(raiseTo, this.#versions.newest));
+    const { newest, common } = this.#versions;
+    const version = Math.min(this.#outlook().raiseTo ?? common, newest);
+    if (version <= machine.version) return;
+    this.#raise(version, () => {
+      log.info({ version }, 'all members support this version of the state machine');
+    });
   }
 
-  #raise(version: number): void {
-    const { log, execute } = this.#deps;
+  #raise(version: number, raised = () => {}): void {
     this.#raising = version;
-    execute(encodeCommand({ op: 'raiseVersion', version }), (outcome) => {
+    this.#deps.execute(encodeCommand({ op: 'raiseVersion', version }), (outcome) => {
       this.#raising = 0;
-      if (outcome.ok)
-        log.info({ version }, 'all members support this version of the state machine');
+      if (outcome.ok) raised();
     });
   }
 

@@ -158,11 +158,7 @@ export class HistoryGuard {
     const asked = { term: core.term, index: this.#committed.index };
     askMember(member, termStartsRequest, new Uint8Array(0), (outcome) => {
       if (this.#isStopped || core.leader === self) return;
-      if (!outcome.ok) {
-        // A leader of version 0.1.0 rejects the request.
-        if (outcome.error.code === 'NOT_MEMBER') this.#fits(member, true);
-        return;
-      }
+      if (!outcome.ok) return;
       const history = decodeHistory(outcome.value);
       if (history === null) return;
       const { term, lastIndex, termStarts: others } = history;

@@ -43,6 +43,24 @@ const releaseDelayMillis = 1000;
  * misread: servers with different versions do not connect, and say why. 1: development builds. */
 export const peerProtocol = 11;
 
+/** Why this server cannot work with the program that has sent a handshake, in one line; null: it
+ * can. The other server logs the line too. */
+export function whyIncompatible(self: SelfIdentity, other: Handshake): string | null {
+  if (other.protocol !== peerProtocol) {
+    return (
+      `the protocols differ: ${self.name} (version ${self.version}) uses ${peerProtocol}, ` +
+      `${other.name} (version ${other.version}) uses ${other.protocol}; ` +
+      'install the same version on both'
+    );
+  }
+  // The number of the protocol cannot tell 0.1 from 0.2, which accepts no other number.
+  if (!other.version.startsWith('0.1.')) return null;
+  return (
+    `${other.name} (version ${other.version}) is too old for ${self.name} (version ` +
+    `${self.version}): stop all servers and upgrade them together, or first upgrade each to 0.2`
+  );
+}
+
 /** What this server's handshakes say about it. */
 export interface SelfIdentity
   extends Omit<Handshake, 'protocol' | 'addresses' | 'reachedYouAt' | 'run'> {
@@ -532,13 +550,8 @@ export class Peers {
 
   #errorOf(peer: PeerId, handshake: Handshake): string | null {
     const self = this.#self;
-    if (handshake.protocol !== peerProtocol) {
-      return (
-        `the protocols differ: ${self.name} (version ${self.version}) uses ${peerProtocol}, ` +
-        `${handshake.name} (version ${handshake.version}) uses ${handshake.protocol}; ` +
-        'install the same version on both'
-      );
-    }
+    const incompatible = whyIncompatible(self, handshake);
+    if (incompatible !== null) return incompatible;
     if (handshake.clusterName !== self.clusterName) {
       return `the clusters differ: "${self.clusterName}" and "${handshake.clusterName}"`;
     }

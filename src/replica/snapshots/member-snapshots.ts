@@ -216,7 +216,7 @@ export class MemberSnapshots {
       directory,
       snapshots,
       send: (to, message) => this.#send(to, message),
-      fileWish: (sender) => this.#fileWish(sender),
+      fileWish: () => this.#fileWish(),
       validate: (offer) => this.#validate(offer),
       arrived: ({ header }) => this.#arrived(header.base),
     });
@@ -352,10 +352,10 @@ export class MemberSnapshots {
     if (peer !== undefined) transport.send(peer, 'snapshot', [encodeTransfer(message)]);
   }
 
-  #fileWish(sender: MemberId): FileWish | undefined {
-    const { peers, rows } = this.#deps;
+  #fileWish(): FileWish | undefined {
+    const { rows } = this.#deps;
     const { file } = rows;
-    if (file === null || !peers.peerHandshake(peers.peerOf(sender) ?? '')?.knowsStoreFile) return;
+    if (file === null) return;
     return {
       format: file.format,
       freeBytes: Math.min(freeBytesOf(this.#deps), file.fileBytesMax, 2 ** 50),

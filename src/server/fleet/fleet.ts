@@ -17,8 +17,7 @@ export interface MemberCallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The members of a cluster, and messages between their programs. While a member runs version
- * 0.1.0, all methods but `handle` fail with UPGRADE_PENDING. */
+/** The members of a cluster, and messages between their programs. */
 export interface Fleet {
   /**
    * Returns a `join` for each member that runs now, this one too, and then all changes. A loop that

@@ -58,7 +58,7 @@ export class ServerFleet {
     this.#changed();
   }
 
-  /** Replaces all tags, as the setting does: also while a member runs an older version. */
+  /** Replaces all tags, as the setting does: also while the server is in no cluster. */
   replaceTags(tags: Tags): void {
     this.#tags = tags;
     this.#run.setTags(tags);

@@ -1,6 +1,7 @@
 /**
- * What a migration is: one step from a format of stored data to the next. Only the steps know an
- * old format, and only migrate-directory.ts and migrate-backup.ts run them. Source: docs/adr/0041.
+ * What a migration is: one step from a format of stored data to the next. Only the steps read the
+ * files of an old format, and only migrate-directory.ts and migrate-backup.ts run them. Old log
+ * entries are not converted, so the state machine keeps its rules for them. Source: docs/adr/0041.
  */
 
 /** The fields of `identity.json`, in any format. */

@@ -26,7 +26,7 @@ const markSchema = v.object({
 /** The secret with which a data directory was used last. */
 export type ClosedMark = v.InferOutput<typeof markSchema>;
 
-/** The mark of a data directory; null: it was never closed, or is of version 0.1.0. */
+/** The mark of a data directory; null: it was never closed, or only by version 0.1.0. */
 export function readMark(data: string): ClosedMark | null {
   return read(join(data, closedMarkName));
 }

@@ -84,10 +84,10 @@ export class Greeter implements Greetings {
     if (!this.#hasCluster) return this.#search?.heard(neighbour);
     const { address, greeting } = neighbour;
     const own = this.own();
-    if (greeting?.state !== 'waiting' || canConnect(own, greeting)) this.#waiting.delete(address);
+    if (greeting.state !== 'waiting' || canConnect(own, greeting)) this.#waiting.delete(address);
     else this.knocked(greeting.name, address);
     // Clusters that can connect find each other by gossip (other-clusters.ts).
-    if (own.isOpen || greeting?.state !== 'member' || canConnect(own, greeting)) return;
+    if (own.isOpen || greeting.state !== 'member' || canConnect(own, greeting)) return;
     const [key = 'open'] = greeting.keys;
     if (this.#reported.has(key) || this.#reported.size >= reportedMax) return;
     this.#reported.add(key);

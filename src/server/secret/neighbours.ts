@@ -33,7 +33,7 @@ export type Verdict =
   | { readonly kind: 'share' }
   /** The operator must bring this neighbour's secret. */
   | { readonly kind: 'ask'; readonly neighbour: Neighbour }
-  /** This neighbour has no secret, or does not say which. */
+  /** This neighbour has no secret. */
   | { readonly kind: 'open'; readonly neighbour: Neighbour }
   /** The account has the secrets of several clusters, and the operator must name one. */
   | { readonly kind: 'choose'; readonly neighbour: Neighbour }
@@ -45,10 +45,10 @@ export function verdictOn(view: SecretView): Verdict {
   const { self, hasPeers, neighbours } = view;
   const taken = hasPeers ? [] : namesakes(view);
   const members = neighbours
-    .filter(({ greeting }) => greeting === null || greeting.state === 'member')
+    .filter(({ greeting }) => greeting.state === 'member')
     .filter((member) => !taken.some((namesake) => isSameCluster(namesake, member)));
   const others = neighbours.filter(({ greeting }) => {
-    return greeting !== null && !greeting.isOpen && greeting.name !== self.name;
+    return !greeting.isOpen && greeting.name !== self.name;
   });
   const verdict = aboutClusters(view, members) ?? aboutNewcomers(view, others);
   // A server that needs no secret waits for nobody whom its operator has not named.
@@ -59,18 +59,18 @@ export function verdictOn(view: SecretView): Verdict {
 /** The running members that have this server's name. Their clusters are those of other people. */
 function namesakes({ self, neighbours }: SecretView): readonly Neighbour[] {
   return neighbours.filter(({ greeting }) => {
-    return greeting?.state === 'member' && greeting.name === self.name;
+    return greeting.state === 'member' && greeting.name === self.name;
   });
 }
 
 /** The ids of a neighbour's keys. */
 export function keysOf({ greeting }: Neighbour): readonly string[] {
-  return greeting?.keys ?? [];
+  return greeting.keys;
 }
 
 function aboutClusters(view: SecretView, members: readonly Neighbour[]): Verdict | null {
   const { self, hasPeers } = view;
-  const reachable = members.find(({ greeting }) => greeting && canConnect(self, greeting));
+  const reachable = members.find(({ greeting }) => canConnect(self, greeting));
   if (reachable !== undefined) return { kind: 'wait', neighbour: reachable };
   const [known, ...more] = members.filter((member) => isKept(view, member));
   if (known !== undefined) {
@@ -85,8 +85,8 @@ function aboutClusters(view: SecretView, members: readonly Neighbour[]): Verdict
 function aboutNewcomers(view: SecretView, others: readonly Neighbour[]): Verdict {
   const { self } = view;
   const inState = (state: Greeting['state']) =>
-    others.filter(({ greeting }) => greeting?.state === state);
-  const precedes = ({ greeting }: Neighbour): boolean => (greeting?.name ?? '') < self.name;
+    others.filter(({ greeting }) => greeting.state === state);
+  const precedes = ({ greeting }: Neighbour): boolean => greeting.name < self.name;
   if (self.state === 'searching' || self.state === 'restored') {
     // A restored cluster comes before an empty one, whatever the names are.
     const restored = self.state === 'searching' ? inState('restored')[0] : undefined;
@@ -112,7 +112,7 @@ function aboutGathering(view: SecretView, gathering: readonly Neighbour[]): Verd
   if (self.keys.length > 0) return { kind: 'free' };
   const here = gathering.filter(({ isOnThisHost }) => isOnThisHost);
   if (here.length < view.othersNeeded) return { kind: 'share' };
-  const ahead = here.find(({ greeting }) => (greeting?.name ?? '') < self.name);
+  const ahead = here.find(({ greeting }) => greeting.name < self.name);
   return ahead === undefined ? { kind: 'make' } : { kind: 'wait', neighbour: ahead };
 }
 
@@ -121,5 +121,5 @@ function isKept({ keptKeys }: SecretView, neighbour: Neighbour): boolean {
 }
 
 function isSameCluster({ greeting: one }: Neighbour, { greeting: other }: Neighbour): boolean {
-  return one !== null && other !== null && canConnect(one, other);
+  return canConnect(one, other);
 }

@@ -129,7 +129,7 @@ function stepFor(need: Need, file: string): string {
   if (need.kind === 'ask') {
     return (
       `the secret of ${server}: on that machine, run "npx quorate secret show ` +
-      `${greeting?.keys[0]}" (if Quorate is installed, without npx), and save the result here as ` +
+      `${greeting.keys[0]}" (if Quorate is installed, without npx), and save the result here as ` +
       file
     );
   }
@@ -137,10 +137,8 @@ function stepFor(need: Need, file: string): string {
     const example = `--peers ${address} (make: PEERS)`;
     return `a decision: it may join several clusters; name one, as in ${example}`;
   }
-  const open = 'add --open (make: OPEN=1), which lets anyone in';
-  return greeting === null
-    ? `a decision: ${server} is of version 0.1.0, or is another program. Give its secret with ` +
-        `--secret-file (make: SECRET); if it has none, ${open}`
-    : `a decision: ${server} has no secret. To join it, listen only on 127.0.0.1 (make: HOST), ` +
-        `or ${open}`;
+  return (
+    `a decision: ${server} has no secret. To join it, listen only on 127.0.0.1 (make: HOST), ` +
+    'or add --open (make: OPEN=1), which lets anyone in'
+  );
 }

@@ -110,12 +110,8 @@ export class SecretSearch {
   }
 
   #note(neighbour: Neighbour): void {
-    const before = this.#neighbours.get(neighbour.address);
-    if (before === undefined && this.#neighbours.size >= neighboursMax) return;
+    if (!this.#neighbours.has(neighbour.address) && this.#neighbours.size >= neighboursMax) return;
     const atMillis = this.#deps.clock.monotonicMillis();
-    // A server that is closing its port sends no greeting, and is still the same server.
-    const isFresh = before?.greeting != null && atMillis - before.atMillis < greetingMillis;
-    if (neighbour.greeting === null && isFresh) return;
     this.#neighbours.set(neighbour.address, { ...neighbour, atMillis });
   }
 
@@ -137,7 +133,7 @@ export class SecretSearch {
     }
     const { address, greeting } = verdict.neighbour;
     const server = `the server at ${address}`;
-    if (greeting?.state !== 'member') return `the cluster that ${server} is about to start`;
+    if (greeting.state !== 'member') return `the cluster that ${server} is about to start`;
     return `a connection to ${server}, whose cluster it has heard of; ${createInsteadAdvice}`;
   }
 
@@ -151,17 +147,17 @@ export class SecretSearch {
     const seeds = this.#deps.seeds();
     const sinceMillis = clock.monotonicMillis() - greetingMillis;
     for (const [address, { greeting, atMillis }] of this.#neighbours) {
-      const isCluster = greeting === null || greeting.state === 'member';
+      const isCluster = greeting.state === 'member';
       const isUnlisted = seeds.areGiven && !seeds.addresses.includes(address);
       if (isUnlisted || (!isCluster && atMillis < sinceMillis)) this.#neighbours.delete(address);
     }
     const all = [...this.#neighbours.values()];
     // PEERS may name this server too.
-    const peers = all.filter((peer) => !peer.isOnThisHost || peer.greeting?.name !== name);
+    const peers = all.filter((peer) => !peer.isOnThisHost || peer.greeting.name !== name);
     const hasAllPeers =
       peers.length > 0 &&
       all.length === seeds.addresses.length &&
-      peers.every(({ greeting }) => greeting?.state === 'waiting' || isGathering(greeting));
+      peers.every(({ greeting }) => greeting.state === 'waiting' || isGathering(greeting));
     const count = expect === 'srv' ? seeds.addresses.length : peers.length + 1;
     const states = {
       alone: 'searching',
@@ -234,6 +230,6 @@ export class SecretSearch {
   }
 }
 
-function isGathering(greeting: Greeting | null): boolean {
-  return greeting?.state === 'gathering';
+function isGathering(greeting: Greeting): boolean {
+  return greeting.state === 'gathering';
 }

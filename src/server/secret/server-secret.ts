@@ -163,7 +163,7 @@ export class ServerSecret {
     // The search would find the secret of the peers too, but only after they have logged that
     // they rejected this server.
     const greeted = this.isAutomatic && kept.length > 0 ? await greetAll(peers, nodeClock) : [];
-    const members = greeted.filter(({ greeting }) => greeting?.state === 'member');
+    const members = greeted.filter(({ greeting }) => greeting.state === 'member');
     const ofPeers = withKey(kept, members.flatMap(keysOf));
     if (ofPeers !== undefined) return this.use(ofPeers);
     if (!this.#isStandIn) return removeMark(data);
@@ -227,7 +227,7 @@ function noCommonSecret(data: string) {
     `other machines can reach this server, so it needs the secret of its cluster, but data ` +
       `directory ${data} names none, and the cluster has other members; nothing was changed. If ` +
       'the cluster has a secret, give it with --secret-file (make: SECRET). Otherwise add --open ' +
-      '(make: OPEN=1), which lets anyone in, and allows a rolling upgrade; or stop all servers, ' +
-      'and give them one file from "quorate secret new"',
+      '(make: OPEN=1), which lets anyone in; or stop all servers, and give them one file from ' +
+      '"quorate secret new"',
   );
 }

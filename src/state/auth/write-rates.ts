@@ -78,8 +78,8 @@ export class WriteRates {
 }
 
 function putsKeys(command: Command): boolean {
-  // `putEach` is no operation of a transaction. If it escaped the rate here, this server would
-  // apply puts that a server of release 0.1.0 rejects.
+  // `putEach` is no operation of a transaction. If it escaped the rate here, applying an old log
+  // again would perform puts that were rejected.
   return command.op === 'putEach' || operationsOf(command).some(addsKey);
 }
 

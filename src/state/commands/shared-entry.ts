@@ -18,9 +18,6 @@ import { isQuickRequest, znodeCommands } from '../zookeeper/znode-commands.ts';
 import type { Command, SharedEntry, SharedWrite } from './commands.ts';
 import type { KeyOp } from './key-commands.ts';
 
-/** The version of the state machine that has shared entries. */
-export const sharedEntriesVersion = 2;
-
 /** The most writes in a shared entry. */
 export const sharedWritesMax = 256;
 
@@ -107,7 +104,7 @@ const write: Format<SharedWrite> = {
 export const sharedCommands: CommandFormats<SharedEntry> = {
   shared: {
     code,
-    since: sharedEntriesVersion,
+    since: 2,
     weight: 'adds',
     body: record({ writes: list(u16, write, sharedWritesMax, 'shared writes') }),
   },

@@ -174,7 +174,7 @@ function addGreeting(socket: Inside['mdns'], greetings: Greetings): void {
   };
 }
 
-/** The greeting in an announcement; null: it has none, as those of version 0.1.0. */
+/** The greeting in an announcement; null: it has no valid one. */
 export function greetingIn(answers: readonly DnsRecord[]): Greeting | null {
   const strings = answers.flatMap(({ type, data }) => (type === 'TXT' ? (data as Buffer[]) : []));
   const found = strings.map(String).find((text) => text.startsWith(greetingKey));
@@ -227,8 +227,10 @@ export class Sightings {
     const [address] = addresses;
     if (address === undefined) return;
     const { greetings } = this.#init;
-    greetings?.heard({ address, greeting, isOnThisHost: isHere });
-    if (greetings && greeting && !canConnect(greetings.own(), greeting)) return;
+    if (greetings && greeting) {
+      greetings.heard({ address, greeting, isOnThisHost: isHere });
+      if (!canConnect(greetings.own(), greeting)) return;
+    }
     const joined = addresses.join(' ');
     const atMillis = performance.now();
     const before = this.#reported.get(peer);

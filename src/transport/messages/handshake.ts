@@ -60,7 +60,7 @@ export interface Handshake {
   /** True if the sender cannot join, or install a snapshot, until its disk has space.
    * @default it does not wait for space */
   readonly waitsForSpace?: boolean;
-  /** True if the sender may be asked for its store's file. @default it sends only rows */
+  /** Every server sets this, because one of 0.2.0 otherwise asks for rows, not the store's file. */
   readonly knowsStoreFile?: boolean;
 }
 

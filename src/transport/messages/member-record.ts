@@ -95,7 +95,7 @@ export const memberRecord = v.object({
    * @default the server is not left behind with a full disk */
   freeableBytes: v.optional(counter),
   /** Whether the server cannot catch up within its disk, and so asks to be evicted.
-   * @default it reports no `freeableBytes`, or is of version 0.1.0, which cannot catch up */
+   * @default it reports no `freeableBytes` */
   isStranded: v.optional(v.boolean()),
   /** The size of the server's state, bytes.
    * @default the server has space, and does not lead a member with a full disk */
@@ -119,9 +119,8 @@ export const memberRecord = v.object({
    * or `name=hash`, so that servers can compare them.
    * @default not reported yet */
   settings: v.optional(line(settingsBytesMax)),
-  /** `stopping`: the server gives its vote away before it exits. `leaving`: its membership too.
-   * @default the server is of version 0.1.0, and knows no such handover */
-  phase: v.optional(v.picklist(['running', 'stopping', 'leaving'])),
+  /** `stopping`: the server gives its vote away before it exits. `leaving`: its membership too. */
+  phase: v.optional(v.picklist(['running', 'stopping', 'leaving']), 'running'),
   /** What the server's program or operator says about it. @default no tags */
   tags: v.optional(v.custom<Tags>((tags) => whyNoTags(tags as Tags) === null, 'are not valid')),
   /** True in the last record before a normal exit. */

@@ -7,8 +7,7 @@
  *
  * Layout: type u8 · body, little-endian. Entries have the same bytes as in the log (entry-codec),
  * and the file is sent as it is. Messages that no correct server sends are rejected: entries out of
- * order or range. Fields that are `added` go only to a server whose handshake has `knowsStoreFile`,
- * or in answer to such a field.
+ * order or range.
  */
 
 import type { ByteWriter } from '../../base/encoding/byte-writer.ts';

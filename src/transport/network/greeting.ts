@@ -52,10 +52,14 @@ export type Knock = v.InferOutput<typeof knockSchema>;
 export interface Neighbour {
   /** `host:port` */
   readonly address: string;
-  /** Null: the server has sent none. It has version 0.1.0, or is another program. */
-  readonly greeting: Greeting | null;
+  readonly greeting: Greeting;
   readonly isOnThisHost: boolean;
 }
+
+/** The answer to a request for a greeting. Another program, or a server that is closing its port,
+ * sends none. */
+export type GreetingAnswer =
+  Neighbour | (Omit<Neighbour, 'greeting'> & { readonly greeting: null });
 
 /** What the transport of a server needs to greet, and to pass on what mDNS hears. */
 export interface Greetings {
@@ -94,7 +98,7 @@ function parseBy<Schema extends v.GenericSchema>(schema: Schema, text: string) {
  * @throws the error of the socket if there is no connection, or the reason of `signal`
  */
 export function greet(address: Address, signal: AbortSignal, accepted = () => {}, knock?: Knock) {
-  return new Promise<Neighbour>((resolve, reject) => {
+  return new Promise<GreetingAnswer>((resolve, reject) => {
     const options = { ...address, lookup: socketLookup, autoSelectFamily: true };
     const socket = createConnection(options);
     // As in client-dialer.ts, only a caller that waits keeps the process alive.
@@ -108,7 +112,6 @@ export function greet(address: Address, signal: AbortSignal, accepted = () => {}
     socket.once('connect', () => {
       isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
       accepted();
-      // Without the end, a server of 0.1.0 would wait for more until its time limit.
       socket.end(greetingRequest + (JSON.stringify(knock) ?? ''));
     });
     socket.setEncoding('latin1').on('data', (part: string) => {
@@ -127,7 +130,7 @@ export function greet(address: Address, signal: AbortSignal, accepted = () => {}
   });
 }
 
-/** The servers that answer at these addresses, with their greetings. */
+/** The servers that greet at these addresses. */
 export async function greetAll(addresses: readonly string[], clock: Clock, knock?: Knock) {
   const answers = addresses.map(async (address): Promise<Neighbour[]> => {
     const parsed = parseAddress(address);
@@ -139,7 +142,7 @@ export async function greetAll(addresses: readonly string[], clock: Clock, knock
       () => null,
     );
     late.cancel();
-    return neighbour === null ? [] : [{ ...neighbour, address }];
+    return neighbour?.greeting ? [{ ...neighbour, address }] : [];
   });
   return (await Promise.all(answers)).flat();
 }

@@ -4,7 +4,7 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
@@ -232,14 +232,14 @@ test('a wrong value is rejected by its name', () => {
   }
 });
 
-/** A pod whose `quorate` notes its calls, and fails at the first two that change a member. */
+/** A pod whose `quorate` notes the calls that change a member. */
 function fakePod(placement: Placement, objects = usual) {
   const { directory } = placement;
   const calls = join(directory, 'calls');
   const program = `#!/bin/sh
     case $1 in
       start) echo "zone=$QUORATE_ZONE host=$QUORATE_HOST_ID" ;;
-      members) echo "$2 $3" >> ${calls}; [ $(wc -l < ${calls}) -gt 2 ] ;;
+      members) echo "$2 $3" >> ${calls} ;;
     esac`;
   writeFileSync(calls, '');
   writeFileSync(join(directory, 'quorate'), program, { mode: 0o755 });
@@ -249,20 +249,10 @@ function fakePod(placement: Placement, objects = usual) {
     spawnSync(file, words, { env, timeout: 20_000, encoding: 'utf8' });
   return {
     stop: () => run(beforeStop).status,
-    // It returns when the loop in the background has closed the output, too.
     start: () => run(start),
     calls: () => readFileSync(calls, 'utf8').split('\n').slice(0, -1),
   };
 }
-
-test('a pod undoes the drain that a pod of 0.1.0 has made, and tries until that works', () =>
-  withDirectory(async (directory) => {
-    const pod = fakePod({ directory });
-    writeFileSync(join(directory, 'drained'), '');
-    pod.start();
-    assert.equal(pod.calls(), Array(3).fill('undrain quorate-0'));
-    assert.not.ok(existsSync(join(directory, 'drained')));
-  }));
 
 test('a pod that restarts neither makes a drain nor undoes one', () =>
   withDirectory(async (directory) => {

@@ -26,6 +26,7 @@ const pauseMillisMax = 4000;
 export function upgradableVersions(newest: number): MachineVersions {
   return {
     newest,
+    common: machineVersions.common,
     neededBy: (command) => {
       return command.op === 'changeStream' ? newerVersion : machineVersions.neededBy(command);
     },

@@ -19,5 +19,6 @@ export const plainFacts = {
   standbys: null,
   unhealthy: [],
   stateHash: null,
+  phase: 'running',
   leaving: false,
 } satisfies Partial<MemberRecord>;

@@ -1,5 +1,5 @@
 /**
- * The version from which upgrade.soak.test.ts upgrades. It is built from the history of this
+ * The version from which upgrade.long.test.ts upgrades. It is built from the history of this
  * repository, with its own packages, and kept in the user's cache.
  */
 

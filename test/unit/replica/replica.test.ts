@@ -17,6 +17,7 @@ import { Replica, type ReplicaDeps } from '../../../src/replica/replica.ts';
 import { Machine, MachineParts } from '../../../src/state/machine.ts';
 import { Rows } from '../../../src/state/rows/rows.ts';
 import { machineVersions } from '../../../src/state/versions.ts';
+import { encodeHistory } from '../../../src/storage/codecs/notes-codec.ts';
 import type { DiskError } from '../../../src/storage/disk/disk.ts';
 import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.ts';
 import type { SnapshotStore } from '../../../src/storage/snapshots/snapshot-store.ts';
@@ -210,9 +211,8 @@ class Stage {
           });
         },
       },
-      // As a leader of version 0.1.0 answers.
       askMember: (...[, , , answer]: Parameters<ReplicaDeps['askMember']>) =>
-        answer({ ok: false, error: { code: 'NOT_MEMBER', message: 'not served' } }),
+        answer({ ok: true, value: encodeHistory({ term: 1, lastIndex: 1000, termStarts: [] }) }),
       membership: () => ({ configured() {}, roleChanged() {}, configurationApplied() {} }),
       distrusted: (reason: string) => this.events.push(`repairs: ${reason}`),
       listener: {

@@ -17,10 +17,10 @@ function greetingOf(words: string): Greeting {
   return { name, state: state as Greeting['state'], keys: isOpen ? [] : keys, isOpen };
 }
 
-/** `old` sends no greeting, and a server whose words begin with `far` is on another machine. */
+/** A server whose words begin with `far` is on another machine. */
 function neighbourOf(words: string): Neighbour {
   const near = words.replace(/^far /, '');
-  const greeting = words === 'old' ? null : greetingOf(near);
+  const greeting = greetingOf(near);
   return { address: near.split(' ')[0] as string, greeting, isOnThisHost: near === words };
 }
 
@@ -45,7 +45,6 @@ const rows: Row[] = [
   ['and another cluster has not', 'b searching', ['a member k8', 'b member k9'], 'ask a'],
   ['a peer has its name', 'b waiting', ['b member k9'], 'ask b', peers],
   ['a cluster is open', 'b searching', ['a member open'], 'open a'],
-  ['a cluster does not greet', 'b searching', ['old'], 'open old'],
   ['an earlier name starts too', 'b searching', ['a searching'], 'wait a'],
   ['a later or equal name starts too', 'b searching', ['c searching', 'b searching'], 'free'],
   ['an earlier name only waits', 'b searching', ['a waiting'], 'free'],

@@ -51,7 +51,6 @@ spec:
       containers:
         - {{ include "quorate.container" . | indent 10 | trim }}
           # A server that left the cluster comes back as a new one. Its former data is kept once.
-          # A pod of version 0.1.0 drains its server as it stops. Its successor undoes that.
           # If the name of the node is too long for an id, the server detects its host itself.
           command:
             - sh
@@ -70,9 +69,6 @@ spec:
                   rm -rf /data/former && mv /data/server /data/former || exit
                 fi
                 rm /data/left
-              fi
-              if [ -e /data/drained ]; then
-                (until quorate members undrain "$QUORATE_ID"; do sleep 1; done; rm /data/drained) &
               fi
               exec quorate start
           env:

@@ -68,8 +68,8 @@ export function groupMethods(backend: Backend) {
 
     consume: writing({
       command: ({ loneDelivery, ...request }) => {
-        // During an upgrade, the consumer gets the record and gives it back. Rejecting the command
-        // would stop the queue.
+        // A leader of 0.2.0 keeps version 1 until it has heard of every member, and rejecting the
+        // command would stop the queue. The consumer then gets the record, and gives it back.
         const isKnown = loneDelivery > 0 && (replica.state?.version ?? firstVersion) > firstVersion;
         const lease = consumerOf(request.lease);
         return { op: 'consume', ...request, lease, ...(isKnown && { loneDelivery }) };

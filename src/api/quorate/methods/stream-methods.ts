@@ -14,7 +14,6 @@ import type { RecordsRead, StreamsListed } from '../../../replica/api.ts';
 import { type Need, named, toRead } from '../../../state/commands/auth-commands.ts';
 import { needOf, prefixed, type UntaggedCommand } from '../../../state/commands/built-commands.ts';
 import type { Reply, StreamChange } from '../../../state/commands/commands.ts';
-import { firstVersion } from '../../../state/versions.ts';
 import { denialOf, sessionOf } from '../../auth/guarded-calls.ts';
 import { type Backend, replyOf } from '../../common/api.ts';
 import { type Call, type MessageReceiver, whileOpen } from '../../grpc/methods.ts';
@@ -80,11 +79,11 @@ export function streamMethods(backend: Backend, operations: Operations) {
       open: (call) => new Pipeline(call, appendCommand),
     },
 
-    trim: changing(({ beforeSeq, force }) => {
-      // During an upgrade every trim is forced, and a command that says so would be rejected.
-      const isMarked = force && backend.replica.state?.version !== firstVersion;
-      return { kind: 'trim', beforeSeq, ...(isMarked && { force }) };
-    }),
+    trim: changing(({ beforeSeq, force }) => ({
+      kind: 'trim',
+      beforeSeq,
+      ...(force && { force }),
+    })),
     seal: changing(({ view }) => ({ kind: 'seal', view: view || null })),
     openView: changing(({ view }) => ({ kind: 'openView', after: view })),
     setRetention: changing(({ retention }) => {

@@ -53,10 +53,8 @@ export function evictFull(input: PlannerInput): Plan | null {
     const { freeableBytes = 0, isStranded } = input.members.get(id)?.report ?? {};
     const problem = problemOf(input, id);
     const isBehind = id !== input.leader && (problem === 'full' || problem === 'behind');
-    const isOffered = isBehind && isStranded !== false && isUp(input, id) && !isDrained(input, id);
-    // A server of version 0.1.0 needs its whole snapshot beside its store.
-    const neededBytes = isStranded === undefined ? 2 * input.joinBytes : input.joinBytes;
-    return isOffered && freeableBytes > neededBytes;
+    const isOffered = isBehind && isStranded === true && isUp(input, id) && !isDrained(input, id);
+    return isOffered && freeableBytes > input.joinBytes;
   });
   if (member === undefined) return null;
   const frozen = whyPaused(input);

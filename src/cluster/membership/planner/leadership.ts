@@ -161,10 +161,7 @@ export function transferTo(input: PlannerInput, among: readonly MemberId[], why:
 export function handOver(input: PlannerInput): Plan | null {
   const obstacle = obstacleOf(input, input.leader);
   if (obstacle < 0) return null;
-  // A successor of version 0.1.0 reports no phase, and would not move a stopping leader's vote.
-  const goesOn = (id: MemberId): boolean =>
-    !isStopping(input, input.leader) || reportOf(input, id)?.phase === 'running';
-  const fitter = successorsOf(input).filter((id) => obstacleOf(input, id) < obstacle && goesOn(id));
+  const fitter = successorsOf(input).filter((id) => obstacleOf(input, id) < obstacle);
   const leader = nameOf(input.configuration, input.leader);
   return transferTo(input, fitter, `${leader} ${obstacleText(input, input.leader)}`);
 }

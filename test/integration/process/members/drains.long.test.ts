@@ -1,14 +1,11 @@
 /**
  * Maintenance at real servers: drains with and without a standby, `can-stop`, clients of all
- * protocols during a drain and a stop, the scripts for Kubernetes, and the roles of servers.
+ * protocols during a drain and a stop, and the roles of servers.
  */
 
 // time limit: 240 s
 
-import { execFile } from 'node:child_process';
 import { type EventEmitter, once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import * as grpc from '@grpc/grpc-js';
@@ -18,9 +15,6 @@ import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
 import { PutRequest } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import { encode } from '../../../../src/proto/protobuf.ts';
-import { testWith } from '../../../requirements.ts';
-import { helm, render } from '../../../support/deploy/chart.ts';
-import { type Command, preparePod } from '../../../support/deploy/pod.ts';
 import { type Outcome, quorate } from '../../../support/process/commands.ts';
 import { type ServerProcess, Servers, statusAt, within } from '../../../support/process/servers.ts';
 
@@ -115,34 +109,6 @@ test('without a standby the vote stays, and a second drain is refused', async ()
   await at(first, `members undrain ${first.name}`);
   await untilWhole();
   await at(first, `members can-stop ${leader.name}`);
-});
-
-testWith(helm)('a pod undoes the drain that a pod of 0.1.0 has left', async () => {
-  const [leader, first] = await roles();
-  const { directory } = servers;
-  // The test starts the server itself.
-  const built = resolve('bin/quorate.js');
-  const program = `[ $1 = start ] || exec '${process.execPath}' '${built}' "$@"`;
-  writeFileSync(join(directory, 'quorate'), `#!/bin/sh\n${program}`, { mode: 0o755 });
-  const pod = preparePod(render(), { directory, name: leader.name });
-  // These servers have no secret, and other directories and ports.
-  const env = {
-    ...pod.env,
-    QUORATE_SECRET_FILE: undefined,
-    QUORATE_DATA: leader.data,
-    QUORATE_TARGETS: leader.address,
-  };
-  const inPod = ([file, ...words]: Command) => promisify(execFile)(file, words, { env });
-  await at(first, `members drain ${leader.name}`);
-  writeFileSync(join(directory, 'drained'), '');
-  assert.is.not(await servers.leader(), leader);
-  await Promise.all([leader.stop(), first.stop()]);
-  const started = inPod(pod.start);
-  await servers.start(leader, own(leader.name));
-  await servers.start(first, own(first.name));
-  await within(60_000, 'the undrain', started);
-  await untilWhole();
-  assert.not.ok(existsSync(join(directory, 'drained')));
 });
 
 test('a standby replaces a drained leader, and no client notices that or its stop', async () => {

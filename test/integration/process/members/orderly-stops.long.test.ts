@@ -1,22 +1,18 @@
 /**
- * Real servers that stop in order: they leave for good and come back, their handover has an end,
- * and it works beside servers of the older version. sim/scenarios/orderly-stops has the rest.
+ * Real servers that stop in order: they leave for good and come back, and their handover has an
+ * end. sim/scenarios/orderly-stops has the rest.
  */
 
 // time limit: 480 s
-// needs the registry: it builds the older version
 
 import * as path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/connect.ts';
 import type { Server } from '../../../../src/server/server.ts';
-import { testWith } from '../../../requirements.ts';
-import { buildOlderVersion, history } from '../../../support/process/older-version.ts';
 import { withServers } from '../../../support/process/servers.ts';
 import { createTestServer } from '../../../support/server/test-server.ts';
-
-const test = testWith();
 
 test('embedded servers leave down to the last, which keeps the data, and all join again', () =>
   withServers([], async ({ directory }) => {
@@ -84,21 +80,5 @@ test('a handover ends at its limit, or at a second signal, but not at the echo o
       assert.is(await patient.exit(10_000), 0);
     },
   ));
-
-testWith(history)('a voter hands its vote over in a cluster of older servers', () =>
-  withServers(['--voters', '3', '--stabilisation', '300'], async (servers) => {
-    const program = path.join(buildOlderVersion(), 'bin/quorate.js');
-    for (const name of ['old1', 'old2']) await servers.add(name, { program });
-    const newer = await servers.add('new');
-    await servers.untilVoters(3);
-    const standby = await servers.add('old3', { program });
-    await servers.untilStandby();
-    assert.is(await newer.stop(), 0);
-    await servers.byName('old1').kill();
-    const client = await servers.client({ only: standby });
-    // Without the handover, only one of three voters would be left.
-    assert.ok(await client.put('a', '1'));
-  }),
-);
 
 test.run();

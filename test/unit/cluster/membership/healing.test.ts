@@ -206,14 +206,13 @@ test('a member that is full of deleted data loses its vote, and is then evicted'
   const behind = { ...well, matchIndex: 5, behindForMillis: defaultPolicy.deadAfterMillis };
   const full = reporting({ disk: 'full', freeableBytes: 3001, isStranded: true }, behind);
   const five = [1, 2, 3, 4, 5];
-  const offering = (disk: 'full' | 'well', isStranded?: boolean) => {
+  const offering = (disk: 'full' | 'well', isStranded: boolean) => {
     return world([1, 2, 3], [], {
       3: reporting({ disk, freeableBytes: 3001, isStranded }, behind),
     });
   };
   validate(evictFull, [
     ['it may still catch up', offering('full', false), null],
-    ['it is of a version that needs twice the space', offering('full'), null],
     ['its snapshot does not fit', offering('well', true), [demote(3)]],
     ['a voter', world([1, 2, 3], [], { 3: full }), [demote(3)]],
     ['a learner', world([1, 2], [3], { 3: full }), [remove(3)]],

@@ -12,7 +12,6 @@ import { dead, reporting, silent, stepsOf, well, world } from './planner-world.t
 
 const stops = reporting({ phase: 'stopping' });
 const leaves = reporting({ phase: 'leaving' });
-const older = reporting({ phase: undefined });
 const replica = reporting({ role: 'replica' });
 const fresh = { ...well, healthyForMillis: 0 };
 const behind = { ...well, matchIndex: 10 };
@@ -43,13 +42,6 @@ const rows: readonly (readonly [string, PlannerInput, number, string])[] = [
   ['two voters get a third', world([1, 2], [4], { 2: stops }), 2, '+4'],
   ['a leader first hands over', world(three, [4], { 1: stops, 2: stops }), 1, '>3'],
   ['the only voter is replaced', world([1], [2], { 1: stops }), 1, '-1 +2'],
-  [
-    'older successors would not move the vote',
-    world(three, [4], { 1: stops, 2: older, 3: older }),
-    1,
-    '-1 +4',
-  ],
-  ['but they can lead', world(three, [], { 1: stops, 2: older, 3: stopped }), 1, '>2'],
   ['a leader exits last', world(three, [], { 1: stops, 2: stops, 3: stops }), 1, 'wait'],
   ['a leaving learner is removed', world(three, [4], { 4: leaves }), 4, 'x4'],
   ['a leaving voter is replaced', world(three, [4], { 2: leaves }), 2, 'x2 +4'],

@@ -22,7 +22,6 @@ class Stage {
   /** The number of writes in each command that was sent. */
   readonly sizes: number[] = [];
   readonly outcomes: string[] = [];
-  isActive = true;
   isNear = true;
   /** Why the leader refuses a command; null: it does not. */
   refusal: (command: Command) => ErrorCode | null = () => null;
@@ -30,7 +29,6 @@ class Stage {
   readonly #sessions = new Map<number, { session: number; sequence: number }>();
   readonly combiner = new Combiner({
     clock: this.clock,
-    isActive: () => this.isActive,
     isNear: () => this.isNear,
     send: (bytes, answer) => {
       const command = decodeCommand(bytes);
@@ -104,13 +102,6 @@ test('an entry is limited by its writes and by its bytes', () => {
     stage.commit();
     assert.equal(stage.sizes, sizes);
   }
-});
-
-test('nothing is shared before the state machine has the version', () => {
-  const stage = new Stage();
-  stage.isActive = false;
-  for (const client of [0, 1, 2]) stage.write(put, client);
-  assert.equal(stage.sizes, [1, 1, 1]);
 });
 
 test('a deletion succeeds beside a write for which there is no space', () => {

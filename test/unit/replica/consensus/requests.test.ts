@@ -12,8 +12,8 @@ import type { Outcome } from '../../../../src/replica/api.ts';
 import { type Driver, Refs } from '../../../../src/replica/consensus/driver.ts';
 import { Requests } from '../../../../src/replica/consensus/requests.ts';
 import type { Admission } from '../../../../src/replica/health/state-quota.ts';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
-import type { Reply } from '../../../../src/state/commands/commands.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../../src/state/commands/commands.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { entry } from '../../raft/lone-core.ts';
 
@@ -31,6 +31,8 @@ class Stage {
   reach = Number.POSITIVE_INFINITY;
   hasLink = true;
   gated: ErrorInfo | null = null;
+  /** The commands to which `gated` applies. */
+  isGated = (_: Command): boolean => true;
   quota: Admission = { ok: true, value: {} };
   readonly requests: Requests;
 
@@ -53,8 +55,7 @@ class Stage {
         leaderHint: () => undefined,
         noLeader: () => ({ code: 'NO_LEADER', message: 'a majority is missing' }),
       },
-      gate: () => this.gated,
-      sharesEntries: () => true,
+      gate: (bytes) => (this.gated && this.isGated(decodeCommand(bytes)) ? this.gated : null),
       quota: () => this.quota,
       reach: () => this.reach,
     });
@@ -82,6 +83,35 @@ test('a request is answered with the reply of its entry, once', () => {
   stage.requests.applied(entry(9, 2, 'x'), reply);
   assert.equal(stage.answers, ['closed']);
   assert.is(stage.requests.waiting, 0);
+});
+
+test('writes go alone and in order while the gate refuses a shared entry', () => {
+  const stage = new Stage();
+  stage.gated = { code: 'UPGRADE_PENDING', message: '' };
+  stage.isGated = ({ op }) => op === 'shared';
+  stage.requests.leaderChanged(1);
+  const [key, value] = [Uint8Array.of(1), new Uint8Array()];
+  const writes = [1, 2, 3].map((sequence): Command => {
+    const tag = { session: 1, sequence, acknowledgedBelow: 1 };
+    return { op: 'put', tag, key, value, lease: 0, prevKv: false };
+  });
+  for (const write of writes) stage.requests.execute(encodeCommand(write), () => {});
+  stage.clock.settle();
+  assert.equal(
+    stage.proposals.map(({ data }) => data),
+    writes.map((write) => encodeCommand(write)),
+  );
+});
+
+test('the first command of a new leader comes before those that waited for it', () => {
+  const stage = new Stage();
+  stage.execute();
+  const first = encodeCommand({ op: 'raiseVersion', version: 2 });
+  stage.requests.leaderChanged(1, () => stage.requests.execute(first, () => {}));
+  assert.equal(
+    stage.proposals.map(({ data }) => data),
+    [first, command],
+  );
 });
 
 test('a command that cannot be decoded does not reach the log, whoever brings it', () => {

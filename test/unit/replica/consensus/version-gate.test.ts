@@ -20,6 +20,7 @@ import { base, EventLog } from '../../../support/storage/wal-fixture.ts';
 /** In this world `put` comes with version 2. */
 const versions: MachineVersions = {
   newest: 2,
+  common: 1,
   neededBy: ({ op }) => (op === 'put' ? 2 : 1),
 };
 
@@ -33,7 +34,7 @@ const put = encodeCommand({
 });
 const register = encodeCommand({ op: 'registerSession' });
 
-/** The gate of member 1 of three; `known`: what each of them says that it knows. */
+/** The gate of member 1; `known`: what each of them says that it knows. */
 class Stage {
   readonly clock = new FakeClock();
   readonly machine = new Machine(base);
@@ -45,9 +46,9 @@ class Stage {
   isChanging = false;
   readonly gate: VersionGate;
 
-  constructor(known: readonly (number | null)[]) {
+  constructor(known: readonly (number | null)[], own = versions) {
     this.known = [...known];
-    const configuration = configurationOf([1, 2, 3]);
+    const configuration = configurationOf(known.map((_, at) => at + 1));
     const status = () => {
       const { role, committedInTerm } = this;
       return { role, committedInTerm, configuration } as CoreStatus;
@@ -56,7 +57,7 @@ class Stage {
       const machineVersion = this.known[Number(peer.slice(1)) - 1] ?? null;
       return machineVersion === null ? null : ({ machineVersion } as MemberRecord);
     };
-    this.gate = new VersionGate(versions, {
+    this.gate = new VersionGate(own, {
       clock: this.clock,
       log: new EventLog(),
       core: { status },
@@ -115,12 +116,36 @@ test('once the last member knows it, a newer version becomes active by one entry
   assert.equal(stage.gate.status(), { version: 2, waitsFor: null });
 });
 
-test('clients of a new cluster wait for records, but not for a dead member', () => {
+test('after a start, clients wait for records, but not for a dead member', () => {
   const stage = new Stage([2, 2, null]);
   assert.is(stage.gate.error(put)?.code, 'CHANGE_IN_PROGRESS');
   stage.pass(5000);
   assert.is(stage.gate.error(put)?.code, 'UPGRADE_PENDING');
   assert.is(new Stage([2, null, 1]).gate.error(put)?.code, 'UPGRADE_PENDING');
+});
+
+test('a new leader activates at once what needs no report of another member', () => {
+  const rows: [what: string, known: (number | null)[], common: number, raised: number[]][] = [
+    ['it is alone', [null], 1, [3]],
+    ['others may be older', [3, null, null], 2, [2]],
+    ['that version is active', [3, null, null], 1, []],
+  ];
+  for (const [what, known, common, raised] of rows) {
+    const stage = new Stage(known, { ...versions, newest: 3, common });
+    stage.committedInTerm = false;
+    stage.gate.elected();
+    const expected = raised.map((version) => ({ op: 'raiseVersion', version }));
+    assert.equal(stage.commands.map(decodeCommand), expected, what);
+  }
+});
+
+test('if that entry is refused, a silent member does not delay the next', () => {
+  const stage = new Stage([2, 2, null], { ...versions, common: 2 });
+  stage.gate.elected();
+  stage.answers[0]?.({ ok: false, error: { code: 'DISK_FAILED', message: '' } });
+  stage.pass(300);
+  stage.applyLast();
+  assert.equal([stage.commands.length, stage.machine.version], [2, 2]);
 });
 
 test('a leader raises no further than it knows itself', () => {

@@ -104,11 +104,11 @@ test('a new leader is trusted before it has applied an entry of its term', () =>
   assert.ok(guard.trustsLeader, 'it may need this member, and a snapshot, for its majority');
 });
 
-test('a leader of version 0.1.0 is trusted, and a silent one is not', () => {
+test('a leader that rejects the request, or is silent, is not trusted', () => {
   for (const code of ['NOT_MEMBER', 'TIMEOUT'] as const) {
     const own = new Stage(2, [1, 1]);
     own.answer({ ok: false, error: { code, message: '' } });
-    assert.equal([own.guard.trustsLeader, own.losses], [code === 'NOT_MEMBER', []]);
+    assert.equal([own.guard.trustsLeader, own.losses], [false, []]);
   }
 });
 

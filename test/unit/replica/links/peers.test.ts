@@ -162,6 +162,13 @@ const peerHandshakes: readonly [string, Partial<Handshake>, RegExp | null][] = [
   ['a member', {}, null],
   ['someone who wants to join', { clusterId: null, memberId: null, incarnation: 'new' }, null],
   ['another protocol', { protocol: 1 }, /protocols differ: .+ \(version .+ uses \d+, .+ uses 1; /],
+  ['the release before this one', { version: '0.2.0' }, null],
+  [
+    'a server of 0.1',
+    { version: '0.1.0' },
+    /^s2 \(version 0\.1\.0\) is too old .*stop all .* 0\.2$/,
+  ],
+  ['a server of 0.10', { version: '0.10.0' }, null],
   ['another name', { clusterName: 'test' }, /the clusters differ: "main" and "test"/],
   ['another cluster of this name', { clusterId: 'c2' }, /they never merge/],
   ['trap 23: a wiped server', { incarnation: 'wiped' }, /has another data directory/],

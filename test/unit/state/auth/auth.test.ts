@@ -159,7 +159,7 @@ test("a user's write rate limits puts alike, in whichever command a server sends
   const replies = [
     ...(shared.kind === 'shared' ? shared.replies : []),
     bench.apply({ ...put('a'), tag }),
-    // Servers of release 0.1.0 send this command, and reject it when they apply the same log.
+    // Old logs have this command, and it must be rejected again when they are applied again.
     bench.apply({ op: 'putEach', tag, puts: [put('a'), put('a')] }),
   ];
   assert.equal(replies.map(outcome), ['OVERLOADED', 'OVERLOADED', 'OVERLOADED']);

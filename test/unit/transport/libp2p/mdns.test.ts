@@ -21,7 +21,7 @@ import {
 } from '../../../../src/transport/libp2p/mdns.ts';
 import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.ts';
 import { completeOptions } from '../../../../src/transport/libp2p/transport-options.ts';
-import type { Greeting, Neighbour } from '../../../../src/transport/network/greeting.ts';
+import type { Greeting } from '../../../../src/transport/network/greeting.ts';
 import type { Transport } from '../../../../src/transport/transport.ts';
 import { testWith } from '../../../requirements.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
@@ -157,7 +157,7 @@ testAnywhere('a server with another secret is heard, but not dialled', async () 
   ];
   for (const [announced, isHeard, isDialled] of rows) {
     const seen = { isHeard: false, isDialled: false };
-    const heard = ({ greeting }: Neighbour) => Object.assign(seen, { isHeard: greeting !== null });
+    const heard = () => Object.assign(seen, { isHeard: true });
     new Sightings({
       self: 'me',
       addresses: () => ['10.0.0.4:5555'],
