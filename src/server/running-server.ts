@@ -1,8 +1,8 @@
 /**
- * One run of a server: its node and its network, from opening the log until closing it. It
- * contains no rules of the cluster, only the order of starts and stops, and the reactions to a
- * removal, a wrong state and a copied data directory. supervisor.ts may start several runs in one
- * process.
+ * One run of a server: its node and its network, from opening the log until closing it. It has
+ * the order of starts and stops, and the reactions to a removal, a wrong state and a copied data
+ * directory. It also decides from the settings whether the server may create a cluster, alone or
+ * with others. supervisor.ts may start several runs in one process.
  */
 
 import { randomInt } from 'node:crypto';
@@ -542,7 +542,8 @@ export class RunningServer implements ServerRun {
 function expectOf(config: ServerConfig, hasLostData: boolean): BootstrapPlan['expect'] {
   const { expect, peers, leader, role, restoreFrom } = config;
   if (expect !== null) return bootstrapsTogether(config) ? expect : null;
-  // A list from DNS or a command may be incomplete, and then two groups could each agree on one.
+  // Only a fixed list of peers says who creates the cluster. DNS or a command may show each server
+  // a part of the list, and the servers of each part would then create a cluster of their own.
   const isFixed = peers.length > 0 && seedSources(config).length === 0;
   const mayCreate = role !== 'replica' && restoreFrom === null && !hasLostData;
   return isFixed && mayCreate && !leader ? 'peers' : null;

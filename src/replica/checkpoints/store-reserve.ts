@@ -62,7 +62,8 @@ export class StoreReserve {
     this.#deps = deps;
   }
 
-  /** The size of the reserve, bytes. A checkpoint may write all state on the heap anew. */
+  /** The size of the reserve, bytes. It includes the size of the state that is kept on the heap,
+   * because even a checkpoint that only deletes rows may have to write all of that state again. */
   get bytes(): number {
     const { room, wal, checkpointer } = this.#deps;
     const step = Math.min(deletionStepBytes, room.usedBytes);

@@ -65,10 +65,12 @@ export class HistoryGuard {
     this.#deps = deps;
     const { committed, termStarts: starts } = deps.file?.notes ?? noNotes;
     this.#appliedTerm = deps.core.termAt(applied) ?? 0;
-    // An entry can be committed before it is on this disk, so the log may lack the noted one.
+    // The majority can commit an entry before this member has written it. After a crash, the notes
+    // may therefore name an entry that this log lacks, and the last checkpoint is guarded instead.
     const isInLog =
       committed.index > applied && deps.core.termAt(committed.index) === committed.term;
-    // In a restored cluster the origin is no part of the leader's log.
+    // A new member has only the origin, which is not guarded: the log of a restored cluster begins
+    // later, so its leader would seem to have lost a committed entry.
     const checkpoint = applied > origin ? { index: applied, term: this.#appliedTerm } : null;
     this.#committed = isInLog ? committed : (checkpoint ?? noNotes.committed);
     this.#termStarts = starts;

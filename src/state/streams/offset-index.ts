@@ -124,7 +124,8 @@ export class OffsetIndex {
   seqFrom(index: Index): number {
     const runs = this.#runs;
     if (runs.isEmpty) return this.#nextSeq;
-    // Several runs may begin in the entry `index`, so the search ends before that entry.
+    // The count starts in the last run that begins before the entry `index`. Several runs may begin
+    // in that entry, and a search for `index` would find the last of them and skip the others.
     const run = this.#lastUpTo(indexColumn, index - 1);
     const entries = Math.max(0, index - runs.get(run, indexColumn));
     const seq = runs.get(run, seqColumn) + entries * countOf(runs.get(run, extentColumn));

@@ -57,7 +57,8 @@ export class FolderCheck {
     if (!this.#hasTriedWriting) await this.#tryWriting();
     const recordedIndex = (await readEnd(folder))?.index ?? null;
     const newest = (await folder.files('full', fullIndex ?? 0)).at(-1);
-    // The check begins after a known gap. That gap is reported already, until the next full backup.
+    // The log is followed from the newest full backup, or from the end of a gap that the shipper
+    // knows. The shipper reports that gap itself, so the gap must not count as lost files too.
     const from = { index: Math.max(gapEnd ?? 0, newest?.index ?? fullIndex ?? 0) };
     const logs = await folder.files('log', Math.min(from.index, checkedIndex) + 1);
     folder.checkEncryption(logs);
