@@ -51,8 +51,8 @@ export const fleetMutants: readonly Mutant[] = [
   {
     name: 'members-beyond-the-neighbours-unwatched',
     file: 'src/replica/links/probe-topology.ts',
-    from: '.filter((peer) => !reached.has(peer))',
-    to: '.filter(() => reached.size === 0)',
+    from: 'running.difference(reached)',
+    to: 'running.difference(running)',
     killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'each side of a partition' },
     why: 'a program in a minority believes for ever that members are alive',
   },

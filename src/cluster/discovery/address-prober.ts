@@ -155,7 +155,7 @@ export class AddressProber {
     const { clock } = this.#deps;
     for (const [search, state] of this.#searches) state.addresses = search.addresses();
     const named = new Set([...this.#searches.values()].flatMap(({ addresses }) => addresses));
-    const hasWork = named.size > 0 || [...this.#searches.keys()].some(({ poll }) => poll);
+    const hasWork = named.size > 0 || this.#searches.keys().some(({ poll }) => poll);
     const pauseMillis = hasWork ? roundMillis : redialMillis;
     this.#timer = this.#searches.size === 0 ? null : clock.after(pauseMillis, () => this.#round());
     for (const old of this.#targets.keys()) if (!named.has(old)) this.#targets.delete(old);

@@ -108,7 +108,7 @@ export class Prober {
    * broke. */
   next(peer: PeerId): void {
     if (!this.#watched.includes(peer) || this.#urgent.includes(peer)) return;
-    if ([...this.#probes.values()].some(({ target }) => target === peer)) return;
+    if (this.#probes.values().some(({ target }) => target === peer)) return;
     if (this.#urgent.length < urgentMax) this.#urgent.push(peer);
   }
 

@@ -114,7 +114,7 @@ export class Inbox {
   }
 
   #skipGap(source: Source): void {
-    source.next = [...source.early.keys()].reduce((least, one) => Math.min(least, one));
+    source.next = source.early.keys().reduce((least, one) => Math.min(least, one));
     this.#accept(source);
   }
 

@@ -61,7 +61,7 @@ export class ProbeGraph {
     for (const peer of reached) {
       for (const next of this.of(peer).watched) if (running.has(next)) reached.add(next);
     }
-    return [...watched, ...[...running].filter((peer) => !reached.has(peer))];
+    return [...watched, ...running.difference(reached)];
   }
 }
 

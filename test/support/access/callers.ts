@@ -23,7 +23,7 @@ const denial =
 export function jsonOf(request: object): string {
   return JSON.stringify(request, function (this: Record<string, unknown>, name, part: unknown) {
     const given = this[name];
-    return given instanceof Uint8Array ? Buffer.from(given).toString('base64') : part;
+    return given instanceof Uint8Array ? given.toBase64() : part;
   });
 }
 

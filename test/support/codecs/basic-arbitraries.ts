@@ -31,9 +31,7 @@ export const line = fc.string({ unit: 'grapheme', maxLength: 20 }).map((text) =>
 /** A line that is not empty. */
 export const label = line.map((text) => `n${text}`);
 /** An id in hexadecimal digits. */
-export const hexId = fc
-  .uint8Array({ minLength: 8, maxLength: 32 })
-  .map((value) => Buffer.from(value).toString('hex'));
+export const hexId = fc.uint8Array({ minLength: 8, maxLength: 32 }).map((value) => value.toHex());
 /** Where someone may be dialled. */
 export const addresses = fc.array(
   fc.tuple(fc.domain(), fc.nat(65_535)).map(([host, port]) => `${host}:${port}`),

@@ -44,9 +44,7 @@ function missingSigners(
   const unsigned = bootstrapMembers.filter(({ peerId }) => !signed.has(peerId));
   const missing = unsigned.map(({ peerId, name }) => {
     if (seen.has(peerId)) return `${name} (${reasons.get(peerId) ?? 'asked'})`;
-    const hasNamesake = [...seen.values()].some(
-      (one) => one.name === name && one.peerId !== peerId,
-    );
+    const hasNamesake = seen.values().some((one) => one.name === name && one.peerId !== peerId);
     return `${name} (not reached${hasNamesake ? '; another server has its name' : ''})`;
   });
   const names = bootstrapMembers.map(({ name }) => name).join(', ');

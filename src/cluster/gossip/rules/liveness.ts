@@ -149,7 +149,7 @@ export class Liveness {
   }
 
   get hasSuspects(): boolean {
-    return [...this.#statuses.values()].some(({ state }) => state === 'suspect');
+    return this.#statuses.values().some(({ state }) => state === 'suspect');
   }
 
   /** The state of a member; `unknown` for any other peer. */
