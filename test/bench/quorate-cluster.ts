@@ -14,6 +14,7 @@ import {
   type StartOptions,
   statusAt,
 } from '../support/process/servers.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.ts';
 import {
   baselineBuild,
@@ -148,6 +149,7 @@ async function clusterOf(
   servers: number,
   hosts?: readonly Host[],
 ): Promise<Cluster> {
+  useShortTimeouts();
   const all = new Servers([], secret);
   for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, hosts?.[at]);
   return new QuorateCluster(all, join(build, 'bin/quorate.js'));

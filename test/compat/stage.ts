@@ -9,6 +9,9 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Servers } from '../support/process/servers.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
+
+useShortTimeouts();
 
 const waitMillisMax = 180_000;
 

@@ -6,6 +6,7 @@
 
 import * as fs from 'node:fs';
 import { type ServerProcess, Servers, within } from '../support/process/servers.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { Reporter } from './teller.ts';
 
 /** Every signal that ends a run, with the exit code that shells expect. */
@@ -69,6 +70,7 @@ export class Scene {
 
 /** Plays, and ends the process. `millisMax` bounds the whole. */
 export async function play(millisMax: number, work: (scene: Scene) => Promise<void>) {
+  useShortTimeouts();
   const scene = new Scene();
   let isInterrupted = false;
   for (const [signal, code] of Object.entries(signals)) {

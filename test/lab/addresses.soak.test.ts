@@ -11,10 +11,13 @@ import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
 import { ipv6, testWith, tool } from '../requirements.ts';
 import { eventually } from '../support/process/eventually.ts';
 import type { LogLine } from '../support/process/servers.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { type Hosts, onHosts } from './hosts.ts';
 import { labRequirements } from './lab-requirements.ts';
 import { inside } from './namespaces.ts';
 import { runTool } from './system-tool.ts';
+
+useShortTimeouts();
 
 const requirements = [...labRequirements, tool('unshare', 'lab'), tool('mount', 'lab')];
 const test = testWith(...requirements);

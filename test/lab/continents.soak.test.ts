@@ -10,9 +10,12 @@
 import { existsSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { testWith, tool } from '../requirements.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { Application } from './application.ts';
 import { inLab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements, tool('python3', 'lab'), {
   name: '/dev/net/tun',

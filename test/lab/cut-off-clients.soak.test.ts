@@ -12,10 +12,13 @@ import * as assert from 'uvu/assert';
 import { testWith, tool } from '../requirements.ts';
 import { eventually } from '../support/process/eventually.ts';
 import { within } from '../support/process/servers.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { type Hosts, onHosts } from './hosts.ts';
 import { labRequirements } from './lab-requirements.ts';
 import { program } from './lab-server.ts';
 import { runTool } from './system-tool.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements, ...['unshare', 'mount', 'ss'].map((n) => tool(n, 'lab')));
 

@@ -7,9 +7,12 @@ import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
 import { sample } from '../soak.ts';
 import { messageOf } from '../support/caught-errors.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab } from './lab.ts';
 import { assertRecords } from './lab-records.ts';
 import { labRequirements } from './lab-requirements.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

@@ -11,12 +11,15 @@ import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
 import { Running } from '../support/process/running.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { Application } from './application.ts';
 import { inLab, type Lab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';
 import type { LabServer } from './lab-server.ts';
 import { hardwareAddress } from './packet-filter.ts';
 import { runTool } from './system-tool.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

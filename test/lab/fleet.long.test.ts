@@ -14,8 +14,11 @@ import type { MemberEvent } from '../../src/index.ts';
 import { testWith } from '../requirements.ts';
 import { areBalanced, FleetMember, handovers, now } from '../support/fleet/fleet-member.ts';
 import { eventually } from '../support/process/eventually.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab, type Lab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 const shards = { name: 'rooms', count: 64 };

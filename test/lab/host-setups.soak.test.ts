@@ -11,11 +11,14 @@ import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { namespaces, testWith, tool } from '../requirements.ts';
 import { ServerProcess } from '../support/process/servers.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab, type Lab } from './lab.ts';
 import { assertRecords } from './lab-records.ts';
 import { labRequirements } from './lab-requirements.ts';
 import { LabServer } from './lab-server.ts';
 import { runTool } from './system-tool.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

@@ -12,6 +12,7 @@ import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { type LogLine, within } from '../support/process/servers.ts';
+import { timeoutVariables } from '../support/server/election-timeouts.ts';
 import type { Network } from './network.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -146,7 +147,7 @@ export class LabServer {
     const child = spawn(file as string, words, {
       cwd: root,
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: plainEnvironment(this.home),
+      env: { ...plainEnvironment(this.home), ...timeoutVariables() },
     });
     this.#child = child;
     this.#isPaused = false;

@@ -3,7 +3,7 @@
  * within ten seconds, although no standby can replace it.
  */
 
-// Left to the soak, because process/disks/failing-and-slow-disks injects errors, and the simulator
+// Left to the soak, because process/disks/failing-disks injects errors, and the simulator
 // has disks that hang.
 // runs alone: it measures times
 // time limit: 300 s
@@ -12,11 +12,14 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
 import { testWith, tool } from '../requirements.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { Disk } from './disks.ts';
 import { inLab, type Lab } from './lab.ts';
 import { assertRecords } from './lab-records.ts';
 import { diskRequirements } from './lab-requirements.ts';
 import { runTool } from './system-tool.ts';
+
+useShortTimeouts();
 
 const test = testWith(...diskRequirements, tool('fsfreeze', 'lab'), tool('findmnt', 'lab'));
 

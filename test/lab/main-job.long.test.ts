@@ -15,6 +15,7 @@ import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
 import { sample } from '../soak.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab, type Lab } from './lab.ts';
 import { assertRecords } from './lab-records.ts';
 import { labRequirements } from './lab-requirements.ts';
@@ -26,6 +27,8 @@ import {
   program,
 } from './lab-server.ts';
 import { letClientsIn, letIn, stepOf } from './letting-in.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

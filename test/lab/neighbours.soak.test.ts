@@ -11,10 +11,13 @@ import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
 import { testWith } from '../requirements.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { Application } from './application.ts';
 import { inLab, type Lab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';
 import { LabServer } from './lab-server.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

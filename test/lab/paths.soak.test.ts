@@ -5,9 +5,12 @@
 // Left to the soak, because the simulator has such networks too.
 
 import { testWith } from '../requirements.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab } from './lab.ts';
 import { assertRecords } from './lab-records.ts';
 import { labRequirements } from './lab-requirements.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

@@ -8,10 +8,13 @@
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
 import { soakWith } from '../soak.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab } from './lab.ts';
 import { diskRequirements } from './lab-requirements.ts';
 import { runPowerCuts } from './powercuts.ts';
 import { steadyLoad } from './trial.ts';
+
+useShortTimeouts();
 
 const test = testWith(...diskRequirements);
 

@@ -6,10 +6,13 @@
 
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';
 import { rotDefaults, runRot } from './rot.ts';
 import { steadyLoad } from './trial.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

@@ -18,6 +18,7 @@ import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { BadWord, runTool } from '../bad-word.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { calmDefaults, calmText, measureCalm } from './calm.ts';
 import { type Death, measureDeaths } from './deaths.ts';
 import { deployServers, deploysText, runDeploys, serverKinds } from './deploys.ts';
@@ -40,6 +41,8 @@ import { faultKinds } from './storm-faults.ts';
 import { steadyLoad, type TrialOptions, type TrialReport } from './trial.ts';
 import { zoneServers } from './zone-cluster.ts';
 import { Zones, zonesText } from './zones.ts';
+
+useShortTimeouts();
 
 const runner = fileURLToPath(new URL('../run.ts', import.meta.url));
 

@@ -7,9 +7,12 @@
 
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
+import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { inLab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';
 import { Storm, stormDefaults } from './storm.ts';
+
+useShortTimeouts();
 
 const test = testWith(...labRequirements);
 

@@ -13,10 +13,13 @@ import { password, Stage, secret } from '../../support/access/stage.ts';
 import { AuthClient, methods } from '../../support/etcd/auth-client.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
+import { useShortTimeouts } from '../../support/server/election-timeouts.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
 import { text } from '../../support/state/fixtures.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';
+
+useShortTimeouts();
 
 const everything = (['keys', 'streams', 'znodes'] as const).map(
   (on) =>

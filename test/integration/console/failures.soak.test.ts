@@ -15,9 +15,12 @@ import type { Client } from '../../../src/client/client.ts';
 import { testWith } from '../../requirements.ts';
 import { quorate } from '../../support/process/commands.ts';
 import { Servers } from '../../support/process/servers.ts';
+import { useShortTimeouts } from '../../support/server/election-timeouts.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.ts';
 import { addSampleData, checkoutVersions } from './sample-data.ts';
+
+useShortTimeouts();
 
 const test = testWith(browserProgram);
 

@@ -11,7 +11,10 @@ import type { Client } from '../../../src/client/client.ts';
 import { newSecretText } from '../../../src/transport/network/network-secret.ts';
 import { testWith } from '../../requirements.ts';
 import { Servers } from '../../support/process/servers.ts';
+import { useShortTimeouts } from '../../support/server/election-timeouts.ts';
 import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.ts';
+
+useShortTimeouts();
 
 const test = testWith(browserProgram);
 

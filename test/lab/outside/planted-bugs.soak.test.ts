@@ -14,9 +14,12 @@ import * as assert from 'uvu/assert';
 import { mutants } from '../../mutants/mutants.ts';
 import { patched } from '../../mutants/source-patch.ts';
 import { testWith } from '../../requirements.ts';
+import { useShortTimeouts } from '../../support/server/election-timeouts.ts';
 import { inLab } from '../lab.ts';
 import type { FaultName } from './faults.ts';
 import { outsideRequirements, outsideServers, runOutside } from './outside.ts';
+
+useShortTimeouts();
 
 const test = testWith(...outsideRequirements);
 

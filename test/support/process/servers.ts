@@ -13,6 +13,7 @@ import { fileURLToPath } from 'node:url';
 import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { timeoutVariables } from '../server/election-timeouts.ts';
 import { freePort } from './free-port.ts';
 
 const built = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
@@ -112,7 +113,7 @@ export class ServerProcess {
     const [file, ...words] = [...this.#host.words, process.execPath, program, ...args, ...flags];
     const child = spawn(file as string, words, {
       stdio: ['ignore', 'ignore', 'pipe'],
-      env: { ...process.env, ...environment },
+      env: { ...process.env, ...timeoutVariables(), ...environment },
     });
     this.#child = child;
     this.#exited = new Promise((resolve) => {

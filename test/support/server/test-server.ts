@@ -6,10 +6,11 @@ import { silentLog } from '../../../src/base/log.ts';
 import { mebibyte } from '../../../src/base/text/units.ts';
 import { createServer, type ServerOptions } from '../../../src/server/embed.ts';
 import type { Server } from '../../../src/server/server.ts';
+import { timeoutOptions } from './election-timeouts.ts';
 
-/** Like `createServer`, on any free port of loopback, without mDNS or a log, and with small
- * segments, however much a test writes. */
+/** Like `createServer`, on any free port of loopback, without mDNS or a log, with long election
+ * timeouts, and with small segments, however much a test writes. */
 export function createTestServer(options: ServerOptions): Promise<Server> {
   const defaults = { listen: '127.0.0.1:0', mdns: false, segmentBytesMax: 4 * mebibyte };
-  return createServer({ ...defaults, log: silentLog, ...options });
+  return createServer({ ...defaults, log: silentLog, ...timeoutOptions(), ...options });
 }

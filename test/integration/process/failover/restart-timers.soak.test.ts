@@ -20,6 +20,9 @@ import {
   Servers,
   within,
 } from '../../../support/process/servers.ts';
+import { useShortTimeouts } from '../../../support/server/election-timeouts.ts';
+
+useShortTimeouts();
 
 const program = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
 

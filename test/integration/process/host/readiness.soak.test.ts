@@ -12,7 +12,10 @@ import * as assert from 'uvu/assert';
 import { eventually } from '../../../support/process/eventually.ts';
 import { freePort } from '../../../support/process/free-port.ts';
 import { type ServerProcess, type Servers, withServers } from '../../../support/process/servers.ts';
+import { useShortTimeouts } from '../../../support/server/election-timeouts.ts';
 import { writeDuring } from '../steady-writer.ts';
+
+useShortTimeouts();
 
 async function startUntilReady(servers: Servers, server: ServerProcess): Promise<void> {
   const pages = `127.0.0.1:${await freePort()}`;
