@@ -28,6 +28,18 @@ jobs:
       - uses: ./.github/actions/prepare
       - run: .ci/run
 
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
+      - run: make test
+
   site:
     runs-on: ubuntu-24.04
     timeout-minutes: 15

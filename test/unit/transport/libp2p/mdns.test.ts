@@ -133,7 +133,8 @@ test('three find each other by their first question, long before the second', as
 
 testAnywhere('a server says so if another program has the port of mDNS', async () => {
   const other = createSocket('udp4');
-  await new Promise<void>((bound) => other.bind(mdnsPort, '127.0.0.1', bound));
+  // On macOS, a socket on one address would not keep another from binding all addresses.
+  await new Promise<void>((bound) => other.bind(mdnsPort, bound));
   const server = await start('a', 'red');
   try {
     const warning = `mDNS finds nobody: UDP port ${mdnsPort} is not available`;

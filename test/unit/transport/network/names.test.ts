@@ -1,25 +1,26 @@
 /**
  * Addresses may be names, and a name may come to mean another machine: it is resolved at every dial
- * of a kept peer and at every probe, and only a slow answer is remembered.
+ * of a kept peer and at every probe, and only a slow answer is remembered. The two machines are
+ * 127.0.0.1 and ::1, because macOS has no other loopback addresses.
  */
 
 import type { LookupAddress } from 'node:dns';
 import resolver from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
-import { suite } from 'uvu';
+import { isIP } from 'node:net';
+import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
 import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
 import { resolveHost } from '../../../../src/transport/network/addresses.ts';
 import type { Transport } from '../../../../src/transport/transport.ts';
+import { ipv6, testWith } from '../../../requirements.ts';
 import {
   CollectedLog,
   Owner,
   realClock,
   within,
 } from '../../../support/transport/transport-world.ts';
-
-const test = suite('names of servers');
 
 /** What each name means now. */
 const names = new Map<string, readonly string[]>();
@@ -32,7 +33,7 @@ async function lookup(name: string): Promise<LookupAddress[]> {
   if (name === 'slow.test') await new Promise((resolve) => setTimeout(resolve, 1050));
   const addresses = names.get(name);
   if (addresses === undefined) throw Object.assign(new Error(name), { code: 'ENOTFOUND' });
-  return addresses.map((address) => ({ address, family: 4 }));
+  return addresses.map((address) => ({ address, family: isIP(address) }));
 }
 
 test.before(() => {
@@ -63,10 +64,10 @@ async function start(
 const portOf = (transport: Transport): number =>
   Number(transport.addresses()[0]?.split(':').at(-1));
 
-test('a kept peer is found again when its name means another address', async () => {
+testWith(ipv6)('a kept peer is found again when its name means another address', async () => {
   const privateKey = await generatePeerKey();
   const a = await start('a', { host: '127.0.0.1', port: 0 });
-  let b = await start('b', { host: '127.0.0.2', port: 0, privateKey });
+  let b = await start('b', { host: '::1', port: 0, privateKey });
   const { self } = b.transport;
   const port = portOf(b.transport);
   try {
@@ -74,19 +75,20 @@ test('a kept peer is found again when its name means another address', async () 
     a.transport.keep(self, [`moving.test:${port}`]);
     await new Promise((resolve) => setTimeout(resolve, 300));
     assert.ok(asked >= 2, `it was asked ${asked} times`);
-    names.set('moving.test', ['127.0.0.9']);
+    names.set('moving.test', ['127.0.0.1']);
     await new Promise((resolve) => setTimeout(resolve, 300));
     assert.not.ok(a.transport.isLinked(self));
-    names.set('moving.test', ['127.0.0.9', '127.0.0.2']);
+    names.set('moving.test', ['127.0.0.1', '::1']);
     await a.owner.until(() => a.transport.isLinked(self), 'the link');
 
     await within(b.transport.stop(), 'stop');
     await a.owner.until(() => a.owner.count(`down ${self}`) === 1, 'link down');
-    b = await start('b again', { host: '127.0.0.3', port, privateKey });
+    names.set('moving.test', ['::1']);
+    b = await start('b again', { host: '127.0.0.1', port, privateKey });
     const before = asked;
     await new Promise((resolve) => setTimeout(resolve, 400));
     assert.not.ok(a.transport.isLinked(self), 'the old address led to it');
-    names.set('moving.test', ['127.0.0.3']);
+    names.set('moving.test', ['127.0.0.1']);
     await a.owner.until(() => a.owner.count(`up ${self}`) === 2, 'the second link');
     assert.ok(asked > before + 1, 'each dial asks');
   } finally {
@@ -95,8 +97,8 @@ test('a kept peer is found again when its name means another address', async () 
 });
 
 test('a host name that means loopback, as on Debian, is warned of', async () => {
-  names.set('debian.test', ['127.0.1.1']);
-  names.set('right.test', ['127.0.1.1', '0.0.0.0']);
+  names.set('debian.test', ['127.0.0.1']);
+  names.set('right.test', ['127.0.0.1', '0.0.0.0']);
   // Where it listens, and whether that is probably not meant.
   const rows: [string, boolean][] = [
     ['debian.test', true],
@@ -112,10 +114,10 @@ test('a host name that means loopback, as on Debian, is warned of', async () => 
   }
 });
 
-test('a probe asks each time', async () => {
+testWith(ipv6)('a probe asks each time', async () => {
   const a = await start('a', { host: '127.0.0.1', port: 0 });
   const b = await start('b', { host: '127.0.0.1', port: 0 });
-  const c = await start('c', { host: '127.0.0.2', port: portOf(b.transport) });
+  const c = await start('c', { host: '::1', port: portOf(b.transport) });
   const probe = async (): Promise<string> => {
     const address = `probed.test:${portOf(b.transport)}`;
     return (await a.transport.probe(address, AbortSignal.timeout(4000))).peer;
@@ -123,7 +125,7 @@ test('a probe asks each time', async () => {
   try {
     names.set('probed.test', ['127.0.0.1']);
     assert.is(await within(probe(), 'the first'), b.transport.self);
-    names.set('probed.test', ['127.0.0.2']);
+    names.set('probed.test', ['::1']);
     assert.is(await within(probe(), 'the second'), c.transport.self);
   } finally {
     await within(Promise.all([a, b, c].map((one) => one.transport.stop())), 'stop');
