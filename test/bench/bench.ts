@@ -2,9 +2,9 @@
  * `make bench`: the figures for queues and for the limits of size in test/bench/capacity.md. It
  * needs only Quorate. Exit code 0 when everything was measured, whatever the figures.
  *
- * Settings, from the environment: ONLY=queue,watches,leases,index,join; SECONDS of each run of the
- * queue (3); WATCHES whose memory is measured (100,000); TOLD, the watches of one key (10,000);
- * LEASES (100,000); RECORDS of `index` and `join` (10,000,000).
+ * Settings, from the environment: ONLY=queue,watches,leases,index,join,reactions; SECONDS of each
+ * run of the queue (3); WATCHES whose memory is measured (100,000); TOLD, the watches of one key
+ * (10,000); LEASES (100,000); RECORDS of `index` and `join` (10,000,000).
  */
 
 import { play, type Scene } from '../demo/scene.ts';
@@ -14,12 +14,13 @@ import { describeMachine, machineLines } from './machine.ts';
 import { medianOf } from './points.ts';
 import { measureQueue, queueTable } from './queue.ts';
 import { secret } from './quorate-client.ts';
+import { reactions } from './reactions.ts';
 import { Settings } from './settings.ts';
 import { measureIndex } from './storage-index.ts';
 import { measureJoin } from './storage-records.ts';
 import { memoryOfWatch, timesToReport } from './watches.ts';
 
-const parts = { queue, watches, leases, index, join };
+const parts = { queue, watches, leases, index, join, reactions };
 
 const settings = new Settings(process.env);
 const names = settings.some('ONLY', Object.keys(parts) as (keyof typeof parts)[]);

@@ -26,7 +26,7 @@ test('a closed loop meets a pause with as many operations as it has on their way
   while (histogram.count < 100) await loop.run(pauseMillis, histogram);
   await loop.end();
   assert.ok(histogram.max >= 0.9 * pauseMillis * 1000, `${histogram.max} µs at most`);
-  assert.ok(histogram.at(0.5) < 0.5 * pauseMillis * 1000, 'one of many waited');
+  assert.ok(histogram.at(0.5) < histogram.max / 2, 'one of many waited');
 });
 
 test('an open loop counts the wait of every operation that was due in a pause', async () => {

@@ -19,7 +19,6 @@ import { Servers } from '../../support/process/servers.ts';
 import { blocksOf } from './code-blocks.ts';
 
 /** What a program may need beyond an empty one to import the client, connect and get a key. */
-const startMillisMax = 300;
 const startBytesMax = 30e6;
 
 const run = promisify(execFile);
@@ -212,11 +211,9 @@ for (const [how, [flags, loading]] of Object.entries(loadings)) {
   });
 }
 
-test('a program that only connects starts fast', async () => {
+test('a program that only connects needs little memory', async () => {
   const { address } = await servers.add('server1');
-  const measure = `
-    const { user, system } = process.cpuUsage();
-    console.log(JSON.stringify([(user + system) / 1000, process.memoryUsage().rss]));`;
+  const measure = 'console.log(process.memoryUsage().rss);';
   const connecting = `
     import { connect } from 'quorate';
     const client = await connect({ targets: ['${address}'] });
@@ -224,19 +221,17 @@ test('a program that only connects starts fast', async () => {
     ${measure}
     await client.close();`;
   /** The least of several runs: whatever else the machine does only adds to it. */
-  const least = async (text: string): Promise<readonly [number, number]> => {
-    const runs: [number, number][] = [];
+  const least = async (text: string): Promise<number> => {
+    const runs: number[] = [];
     for (let i = 0; i < 5; i++) {
       const words = ['--input-type=module', '--eval', text];
       const { stdout } = await run(process.execPath, words, { cwd: app });
       runs.push(JSON.parse(stdout));
     }
-    return [Math.min(...runs.map(([cpu]) => cpu)), Math.min(...runs.map(([, memory]) => memory))];
+    return Math.min(...runs);
   };
-  const [emptyMillis, emptyBytes] = await least(measure);
-  const [millis, bytes] = await least(connecting);
-  const reported = `${millis - emptyMillis} ms, ${bytes - emptyBytes} bytes`;
-  assert.ok(millis - emptyMillis < startMillisMax && bytes - emptyBytes < startBytesMax, reported);
+  const bytes = (await least(connecting)) - (await least(measure));
+  assert.ok(bytes < startBytesMax, `${bytes} bytes`);
 });
 
 test.run();

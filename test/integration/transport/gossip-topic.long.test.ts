@@ -85,7 +85,9 @@ async function startChild(): Promise<Child> {
 }
 
 test('a stopped peer keeps no gossip message from the others', async () => {
-  const [a, b, child] = [await startServer('a'), await startServer('b'), await startChild()];
+  // The link to the stopped peer stays, so whatever waited for that peer would wait for ever.
+  const a = await startServer('a', { electionTimeoutMillis: 600_000 });
+  const [b, child] = [await startServer('b'), await startChild()];
   try {
     await link(a, b);
     await opensTo(a, b);
@@ -94,18 +96,16 @@ test('a stopped peer keeps no gossip message from the others', async () => {
     // The way to it opens within this.
     await new Promise((resolve) => setTimeout(resolve, 300));
     child.process.kill('SIGSTOP');
-    const begin = performance.now();
     const long = 'x'.repeat(16 * 1024);
-    // Almost what one peer may say at once, sooner than the stopped one is declared dead.
+    // Almost what one peer may say at once.
     for (let i = 0; i < 60; i++) {
       a.transport.publish(bytes(`${i} ${long}`));
       if (i % 10 === 9) {
         const word = `${i} ${long}`;
-        await b.owner.until(() => b.owner.updates.includes(word), `number ${i}`, 1000);
+        await b.owner.until(() => b.owner.updates.includes(word), `number ${i}`);
       }
     }
-    const took = performance.now() - begin;
-    assert.ok(took < 2000, `${took} ms`);
+    assert.ok(a.transport.isLinked(child.self));
     assert.is(b.owner.updates.filter((update) => update.endsWith(long)).length, 60);
   } finally {
     child.process.kill('SIGCONT');

@@ -239,14 +239,13 @@ test('300 operations of ten clients on a key, ten of unknown outcome, need few s
   assert.ok(verdict.result === 'linearizable' && verdict.steps < 100_000, JSON.stringify(verdict));
 });
 
-test('100,000 appends and 1,000 reads are checked by the rules at once', () => {
+test('100,000 appends and 1,000 reads are checked by the rules, without a search', () => {
   const lines = Array.from({ length: 100_000 }, (_, i) => `${i}-${i + 20} add r${i} @${i + 1}`);
   for (let i = 0; i < 1000; i++) {
     lines.push(`${i * 100 + 10}-${i * 100 + 11} read ${i * 100 + 1} r${i * 100} /${i * 100 + 2}`);
   }
-  const begun = performance.now();
+  // Rules that compared all pairs would take ten billion steps, and exceed the file's time limit.
   assert.is(validateStreams(streamHistory(lines.join(';'))).result, 'linearizable');
-  assert.ok(performance.now() - begun < 10_000);
 });
 
 test.run();

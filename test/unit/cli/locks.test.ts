@@ -21,6 +21,7 @@ import { unlessThrown } from '../../../src/base/errors.ts';
 import { heldFence } from '../../../src/cli/common/arguments.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { eventually } from '../../support/process/eventually.ts';
+import { within } from '../../support/process/servers.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-locks-'));
 test.after(() => rmSync(directory, { recursive: true, force: true }));
@@ -126,7 +127,8 @@ test('a command is ended before its lock can be another one’s, though it will 
 
 test('a command whose lock was taken away is killed at once, though it will not end', async () => {
   const stubborn = script(`process.on('SIGTERM', () => {});`, stay);
-  const ttl = 6000;
+  // No renewal and no grace period of such a lease ends during the test.
+  const ttl = 3_600_000;
   for (const way of ['revoke', 'release']) {
     const stage = new CommandStage();
     const ended = underLock(stage, stubborn, `--ttl=${ttl}ms`);
@@ -134,12 +136,9 @@ test('a command whose lock was taken away is killed at once, though it will not 
     await untilReady();
     const [lease = 0] = (await other.leases()).leases;
     await (way === 'revoke' ? other.revokeLease(lease) : other.releaseLock('backup'));
-    const takenAt = performance.now();
-    const [lines] = await ended;
-    const lateMillis = performance.now() - takenAt;
+    const [lines] = await within(60_000, `the end after the ${way}`, ended);
     await other.close();
     assert.match(lines[0] ?? '', /^error: the lock was lost, so the command was stopped$/);
-    assert.ok(lateMillis < ttl / 3 - 500, `${lateMillis} ms after the ${way}`);
   }
 });
 

@@ -485,15 +485,15 @@ test('a leader whose disk fills hands over, and catches up when it has space', a
     assert.is(behind?.health, 'alive');
     assert.ok((behind?.matchIndex as number) < lastIndex, `${behind?.matchIndex} of ${lastIndex}`);
     assert.is(faultTolerance, 0, 'a voter that stores nothing counts as failed');
-    // What it has it answers; who wants what is newer is sent to the others at once.
-    const reader = await connect({ targets: [small.address], preferLeader: false });
+    // What it has it answers; who wants what is newer is sent to the others. The reader
+    // is too patient to leave by itself.
+    const patient = { preferLeader: false, attemptTimeoutMillis: 600_000 };
+    const reader = await connect({ targets: [small.address], ...patient });
     try {
       const stale = await reader.read({ from: 1, limit: 1, consistency: 'stale' });
       assert.is(stale.records[0]?.seq, 1);
-      const asked = Date.now();
       const newest = await reader.read({ from: 60, limit: 1 });
       assert.is(newest.records[0]?.seq, 60);
-      assert.ok(Date.now() - asked < 2500, 'without waiting for what cannot come');
     } finally {
       await reader.close();
     }

@@ -120,10 +120,14 @@ test('numbers asked for in the way of those given are skipped once', () => {
   const stage = new Stage();
   for (let lease = 1000; lease < 200_000; lease++) stage.leases.grant(lease, 1000, 0);
   stage.index = 999;
-  const before = process.cpuUsage();
+  let looks = 0;
+  const exists = stage.leases.exists.bind(stage.leases);
+  stage.leases.exists = (id) => {
+    looks += 1;
+    return exists(id);
+  };
   for (let i = 0; i < 2000; i++) stage.grant();
-  const { user } = process.cpuUsage(before);
-  assert.ok(user < 1_000_000, `${user} µs for 2000 grants`);
+  assert.ok(looks >= 199_000 && looks < 2 * 199_000, `${looks} numbers were looked at`);
 });
 
 test('a life is as long as asked for, within bounds', () => {

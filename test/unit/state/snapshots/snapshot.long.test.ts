@@ -140,21 +140,17 @@ test('a long value is written once, and a chunk has at most one', () => {
 });
 
 test('freezing costs no more when the state is large', () => {
-  const small = new Bench();
   const large = new Bench();
   for (let i = 0; i < 100_000; i++) {
     large.put(`key ${i}`, 'value');
     large.append(`stream ${i % 20_000}`, 1);
   }
-  const millis = (bench: Bench): number => {
-    const before = process.cpuUsage();
-    for (let i = 0; i < 200; i++) bench.machine.freeze();
-    const { user, system } = process.cpuUsage(before);
-    return (user + system) / 1000;
-  };
-  millis(small);
-  // Next to nothing each, the collector's share included.
-  assert.ok(millis(large) < 200, 'a millisecond each');
+  // If each freeze walked the state, these would visit ten billion items, and never end in time.
+  for (let i = 0; i < 50_000; i++) {
+    const { base, done } = large.machine.freeze();
+    assert.is(base.index, large.machine.appliedIndex);
+    done();
+  }
 });
 
 test('rows that are no state are rejected with an error of their own', () => {

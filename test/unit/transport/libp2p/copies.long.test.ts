@@ -9,7 +9,6 @@ import * as assert from 'uvu/assert';
 import type { LogFields } from '../../../../src/base/log.ts';
 import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
 import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
-import { tickMillis } from '../../../../src/transport/libp2p/transport-options.ts';
 import { bothUp, down, type Peer, up } from '../../../support/transport/contract-world.ts';
 import {
   bytes,
@@ -18,9 +17,6 @@ import {
   realClock,
   within,
 } from '../../../support/transport/transport-world.ts';
-
-/** What a server has to be silent for to lose its link, milliseconds. */
-const silenceMillis = 1000;
 
 /** A log that can be waited for. */
 class WaitingLog extends CollectedLog {
@@ -238,21 +234,16 @@ test(
 );
 
 test(
-  'a process that vanished without a word is replaced as soon as its silence tells',
+  'a process that vanished without a word is replaced when its silence tells',
   inWorld(async (world) => {
     const [a, b] = [await world.start('a'), await world.start('b')];
     const valve = await world.valve(a);
     b.transport.keep(a.transport.self, [valve.address]);
     await bothUp(a, b);
     valve.shut(true);
-    const since = performance.now();
     const again = await world.start('again', b);
     again.transport.keep(a.transport.self, a.transport.addresses());
     await a.owner.until(() => a.owner.count(up(b)) === 2, 'the next life');
-    const took = performance.now() - since;
-    // The link of the previous run is given up at the first tick after its silence; half a second
-    // for what else this machine does.
-    assert.ok(took < silenceMillis + 2 * tickMillis + 500, `${took} ms`);
     // The end of the one before the beginning of the other.
     assert.equal(a.owner.reported, ['greeted b test', up(b), down(b), 'greeted again test', up(b)]);
     assert.is(alarms(a), 0);

@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
 import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
 import type { Transport } from '../../../../src/transport/transport.ts';
+import { eventually } from '../../../support/process/eventually.ts';
 import {
   bytes,
   CollectedLog,
@@ -49,9 +50,9 @@ test('a heartbeat does not wait behind entries, requests and snapshots', () =>
   apart({ delayMillis: 5, bytesPerMilli: 500 }, async (one, other) => {
     const peer = other.transport.self;
     let largeBytes = 0;
-    const heartbeats: number[] = [];
+    let heartbeats = 0;
     other.owner.onFrames = (_peer, channel, frames) => {
-      if (channel === 'consensus') heartbeats.push(performance.now());
+      if (channel === 'consensus') heartbeats += frames.length;
       else for (const frame of frames) largeBytes += frame.length;
     };
     const large = new Uint8Array(1_000_000);
@@ -59,13 +60,13 @@ test('a heartbeat does not wait behind entries, requests and snapshots', () =>
       for (let i = 0; i < 4; i++) one.transport.send(peer, channel, [large]);
     }
     await other.owner.until(() => largeBytes > 0, 'the first of them', 20_000);
+    const before = largeBytes;
     for (let i = 1; i <= 10; i++) {
-      const sentAt = performance.now();
       one.transport.send(peer, 'consensus', [bytes('heartbeat')]);
-      await other.owner.until(() => heartbeats.length === i, 'the heartbeat');
-      const tookMillis = (heartbeats[i - 1] as number) - sentAt;
-      assert.ok(tookMillis < 250, `heartbeat ${i} took ${tookMillis} ms`);
+      await other.owner.until(() => heartbeats === i, 'the heartbeat');
     }
+    // If each had waited for the rest of even one large frame, nine of these would have arrived.
+    assert.ok(largeBytes - before <= 3 * large.length, `${largeBytes - before} bytes came first`);
     assert.ok(largeBytes < 12_000_000, 'nothing was left to wait behind');
   }));
 
@@ -80,12 +81,8 @@ test('both know how long a message and its answer take', () =>
         const millis = a.transport.roundTripMillis(b.transport.self);
         return millis >= 195 && millis < 260;
       });
-    const deadline = performance.now() + 10_000;
-    while (!areNear() && performance.now() < deadline) {
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
-    const measured = rows.map(([a, b]) => a.transport.roundTripMillis(b.transport.self));
-    assert.ok(areNear(), `measured ${measured.join(' and ')} ms`);
+    const measured = () => rows.map(([a, b]) => a.transport.roundTripMillis(b.transport.self));
+    await eventually(() => `200 ms instead of ${measured().join(' and ')}`, areNear);
   }));
 
 test.run();

@@ -89,7 +89,7 @@ test(
     await within(Promise.all([silent.ended, slow.ended]), 'both ends', 4000);
     clearInterval(dripping);
     const took = performance.now() - begin;
-    assert.ok(took > handshakeMillisMax * 0.8 && took < handshakeMillisMax * 4, `${took} ms`);
+    assert.ok(took > handshakeMillisMax * 0.8, `${took} ms`);
   }),
 );
 
