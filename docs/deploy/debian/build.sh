@@ -13,7 +13,7 @@ umask 022
 
 program=$tree/usr/lib/quorate
 doc=$tree/usr/share/doc/quorate
-mkdir -p "$program" "$doc" "$tree/usr/bin" "$tree/etc/quorate"
+mkdir -p "$program" "$doc" "$tree/usr/bin" "$tree/etc/quorate" "$tree/DEBIAN"
 packed=$(npm pack --silent --ignore-scripts --pack-destination "$tree")
 tar -xzf "$tree/$packed" -C "$program" --strip-components=1
 rm "$tree/$packed"
@@ -48,7 +48,7 @@ complete fish fish/vendor_completions.d quorate.fish
 
 # This fails if a file needs a library that belongs to no package. It insists on a control file.
 install -D /dev/null "$tree/debian/control"
-libraries=$(cd "$tree" && dpkg-shlibdeps -O --warnings=0 "$program/node" "$program/$engine"/*.node) || {
+libraries=$(cd "$tree" && dpkg-shlibdeps -O "$program/node" "$program/$engine"/*.node) || {
   echo "the package needs dpkg-dev, and a Node.js that uses only Debian's libraries, as that of nodejs.org" >&2
   exit 1
 }
@@ -56,7 +56,6 @@ rm -r "$tree/debian"
 
 # The tilde sorts a version in development before the release.
 version=$(node -p "require('./package.json').version.replace('-', '~')")
-mkdir "$tree/DEBIAN"
 sed -e "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@NODE@/$(node --version)/" \
   -e "s/@LIBRARIES@/${libraries#*=}/" docs/deploy/debian/control >"$tree/DEBIAN/control"
 echo /etc/quorate/server.yaml >"$tree/DEBIAN/conffiles"
