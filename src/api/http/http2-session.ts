@@ -190,8 +190,8 @@ export class Http2Session {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
     }
     for (const stream of this.#phase === 'closing' ? this.#streams : []) {
-      // Node 20 may keep a stream that nghttp2 has forgotten, and the closing session would wait
-      // for it for ever.
+      // If Node keeps a stream that nghttp2 has forgotten, the closing session would wait for it
+      // for ever.
       if (stream.closed && stream.state.state === constants.NGHTTP2_STREAM_STATE_IDLE)
         stream.destroy();
     }
@@ -263,7 +263,7 @@ export class Http2Session {
   }
 
   /** Closes the connection after this turn of the event loop. The session is destroyed first,
-   * because Node 20 aborts if a session outlives its TLS socket. */
+   * so that it never uses a TLS socket that Node has freed. */
   destroy(): void {
     if (this.#isDestroyed) return;
     this.#isDestroyed = true;

@@ -49,7 +49,7 @@ function slowClient() {
   const headers = { ':method': 'POST', 'content-type': 'application/grpc' };
   return {
     open: (path: string) => session.request({ ...headers, ':path': `/etcdserverpb.${path}` }),
-    // Inside an event of a stream, Node 20 would free that stream and then use it.
+    // Inside an event of a stream, Node may free that stream and then use it.
     [Symbol.dispose]: () => void setImmediate(() => session.destroy()),
   };
 }

@@ -65,7 +65,7 @@ async function flood(path: string, request: Uint8Array): Promise<void> {
       }
     });
   } finally {
-    // Inside an event of a stream, Node 20 would free that stream and then use it.
+    // Inside an event of a stream, Node may free that stream and then use it.
     setImmediate(() => session.destroy());
   }
 }
