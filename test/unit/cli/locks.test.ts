@@ -270,9 +270,11 @@ test('without a command it is held until a signal comes, and given back', async 
 test('a leader is shown, and who comes after it', async () => {
   const stage = new CommandStage();
   const leadership = await stage.client.elect('db', 'one');
-  setTimeout(() => void leadership.proclaim('two'), 100);
-  setTimeout(() => void leadership.resign(), 300);
-  setTimeout(() => void stage.client.close(), 600);
+  stage.heard = (text) => {
+    if (text.startsWith('one is')) void leadership.proclaim('two');
+    if (text.startsWith('two is')) void leadership.resign();
+    if (text.startsWith('there is no')) void stage.client.close();
+  };
   const lines = await stage.command('elect db --observe');
   assert.equal(lines.slice(0, 3), ['one is the leader', 'two is the leader', 'there is no leader']);
 });
