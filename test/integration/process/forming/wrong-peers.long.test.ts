@@ -108,7 +108,7 @@ test('servers that name each other in a ring wait, until --leader says who creat
   }
 });
 
-test('SIGTERM while joining ends the server cleanly, and the directory can join later', async () => {
+test('SIGTERM while joining is a clean stop, and the directory can join later', async () => {
   const servers = new Servers(quick);
   const others: net.Server[] = [];
   try {
