@@ -225,7 +225,13 @@ export class Servers {
    * votes. */
   static async cluster(count: number, flags: readonly string[] = []): Promise<Servers> {
     const servers = new Servers(flags);
-    for (let i = 1; i <= count; i++) await servers.add(`server${i}`);
+    try {
+      for (let i = 1; i <= count; i++) await servers.add(`server${i}`);
+    } catch (error) {
+      // The caller cannot end them, and they would keep its process alive.
+      await servers.stopAll();
+      throw error;
+    }
     return servers;
   }
 
