@@ -94,6 +94,8 @@ simulate('a server with PEERS never uses the cluster that it made alone', 3 * se
   const graph = graphOf(local, servers);
   const clients = new Clients();
   const withinMillis = [1, 1000, 8000][rng.below(3)] as number;
+  // One write or one LEADER keeps a group from creating a cluster together, so some have neither.
+  const mayKeep = rng.below(3) > 0;
   for (const [at, server] of servers.entries()) {
     const end = (): void => {
       clients.stopping(server);
@@ -105,11 +107,11 @@ simulate('a server with PEERS never uses the cluster that it made alone', 3 * se
     };
     local.soon(withinMillis, () => {
       // Such a write is in the log, if at all, but not yet in the store.
-      if (rng.below(3) === 0) clients.writeAt(server);
+      if (mayKeep && rng.below(3) === 0) clients.writeAt(server);
       local.soon(100, () => {
         end();
         const seeds = (graph[at] ?? []).map(({ address }) => address);
-        server.command = { ...server.command, seeds, leader: rng.below(8) === 0 };
+        server.command = { ...server.command, seeds, leader: mayKeep && rng.below(4) === 0 };
         local.soon(withinMillis, () => server.start());
         for (let i = 0; i < 12; i++) local.soon(20_000, () => clients.writeAt(server));
         for (let i = rng.below(3); i > 0; i--) {
