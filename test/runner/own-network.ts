@@ -6,14 +6,15 @@
 import { spawnSync } from 'node:child_process';
 
 /** Like a usual machine, the namespace has loopback, and an interface with a route for multicast.
- * Its address is from the range for benchmarks (RFC 2544). */
+ * Its address is from the range for benchmarks (RFC 2544). With a default route, a look-up of a
+ * name would wait for a timeout instead of failing. */
 const setup = `ip -batch - <<END || exit
 link set lo up
 link add name eth0 type veth peer name far
 link set far addrgenmode none up
 link set eth0 addrgenmode none up
 address add 198.18.0.2/24 dev eth0
-route add default dev eth0
+route add 224.0.0.0/4 dev eth0
 END
 exec "$@"`;
 
