@@ -1,12 +1,26 @@
 /**
- * Each test file runs in a process group of its own. This finds and ends what is left of a group.
+ * Each test file runs in a process group of its own. This sets a group's priority, and ends
+ * what is left of it.
  */
 
 import type { ChildProcess } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFile } from 'node:fs';
+import { setPriority } from 'node:os';
 
 /** How long a file's own children may take to go once it has ended, before they count as left. */
 export const leftoverGraceMillis = 1000;
+
+/** Leaves a group about a fifth of a core that another group wants too. */
+const backgroundNice = 7;
+
+/** Gives the group of a new child a low priority. */
+export function runInBackground({ pid }: ChildProcess): void {
+  if (pid === undefined) return;
+  setPriority(pid, backgroundNice);
+  // Linux may first divide the time among sessions, and then ignores the priority of a process.
+  // Without that feature the file is missing.
+  writeFile(`/proc/${pid}/autogroup`, `${backgroundNice}`, () => {});
+}
 
 /** Sends a signal to all that is left of a child's process group; false when nothing is. */
 export function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {

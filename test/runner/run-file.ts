@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { isSoak } from '../soak.ts';
 import { compileCache } from './compile-cache.ts';
 import { inOwnNetwork } from './own-network.ts';
-import { clearGroup, leftoverGraceMillis, signalGroup } from './process-group.ts';
+import { clearGroup, leftoverGraceMillis, runInBackground, signalGroup } from './process-group.ts';
 import type { TestFile } from './test-files.ts';
 
 /** These tests run the program as users have it. Counting for the coverage would slow it down. */
@@ -158,6 +158,7 @@ async function runProcess(file: TestFile, env: NodeJS.ProcessEnv): Promise<FileR
     env,
   });
   running.add(child);
+  if (file.isInBackground) runInBackground(child);
   const output = keepOutput(child);
   const closed = new Promise<void>((done) => child.once('close', () => done()));
   const ended = await waitForExit(child, file.limitSeconds);

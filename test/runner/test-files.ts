@@ -7,7 +7,11 @@ import { dirname, resolve, sep } from 'node:path';
 import { isSoak } from '../soak.ts';
 
 /** The folders whose tests start servers or use sockets, and so depend on real time. */
-const realTimeFolders = /^(?:integration|lab|fuzz|samples|bench|unit\/transport)\//;
+const realTimeFolders =
+  /^(?:integration|lab|fuzz|samples|bench|runner|unit\/(?:api|tools|transport))\//;
+
+/** How many times as long a file may take in the background. */
+const backgroundSlowdown = 4;
 
 /** A test file. */
 export interface TestFile {
@@ -17,6 +21,8 @@ export interface TestFile {
   readonly limitSeconds: number;
   /** A busy machine can fail the file, so only few of its kind run at once. */
   readonly hasRealTime: boolean;
+  /** The file computes for long, and uses the time that the files with real time leave. */
+  readonly isInBackground: boolean;
   /** The file fills the machine, so it runs while no other does. */
   readonly isAlone: boolean;
   /** The file downloads packages, which it could not do in a network namespace. */
@@ -42,14 +48,19 @@ function describe(name: string, choice: Choice): TestFile {
   const text = readFileSync(path, 'utf8');
   const stated = /^\/\/ time limit: (\d+) s$/m.exec(text);
   const isSoakOnly = name.endsWith('.soak.test.ts');
+  const isLong = isSoakOnly || name.endsWith('.long.test.ts');
+  const hasRealTime = realTimeFolders.test(name);
+  const isInBackground = isLong && !hasRealTime;
+  const limitSeconds = stated === null ? choice.limitSeconds : Number(stated[1]);
   return {
     path,
     name,
-    limitSeconds: stated === null ? choice.limitSeconds : Number(stated[1]),
-    hasRealTime: realTimeFolders.test(name),
+    limitSeconds: limitSeconds * (isInBackground ? backgroundSlowdown : 1),
+    hasRealTime,
+    isInBackground,
     isAlone: /^\/\/ runs alone\b/m.test(text),
     needsRegistry: /^\/\/ needs the registry\b/m.test(text),
-    isLong: isSoakOnly || name.endsWith('.long.test.ts'),
+    isLong,
     isSoakOnly,
     fault: /^\s*[\w.]+\.run\(\);?\s*$/m.test(text) ? null : 'has no `.run()`: uvu runs none of it',
   };
