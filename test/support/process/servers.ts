@@ -14,6 +14,7 @@ import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
 import { timeoutVariables } from '../server/election-timeouts.ts';
+import { eventually } from './eventually.ts';
 import { freePort } from './free-port.ts';
 
 const built = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
@@ -282,9 +283,8 @@ export class Servers {
     wanted: (status: ClusterStatus) => boolean,
     millis = 30_000,
   ): Promise<ClusterStatus> {
-    const giveUpAt = Date.now() + millis;
     const last = new Map<string, string>();
-    while (Date.now() < giveUpAt) {
+    const ask = async (): Promise<ClusterStatus | null> => {
       for (const { address, name } of this.running) {
         const status = await statusAt(address, this.secret).catch((error: Error) => {
           last.set(name, error.message);
@@ -294,11 +294,13 @@ export class Servers {
         if (wanted(status)) return status;
         last.set(name, JSON.stringify(status));
       }
-      // Nothing announces what another process thinks: polling is all there is.
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
-    const answers = [...last].map(([name, answer]) => `${name}: ${answer}`).join('\n');
-    throw new Error(`${what}: not within ${millis} ms; last seen:\n${answers || 'no server runs'}`);
+      return null;
+    };
+    const seen = (): string => {
+      const answers = [...last].map(([name, answer]) => `${name}: ${answer}`).join('\n');
+      return `${what} (last seen: ${answers || 'no server runs'})`;
+    };
+    return await eventually(seen, ask, millis);
   }
 
   /** Waits until `count` members vote, outside a joint change, under a leader. */
