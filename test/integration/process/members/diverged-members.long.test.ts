@@ -19,6 +19,10 @@ import {
   statusAt,
   withServers,
 } from '../../../support/process/servers.ts';
+import { useShortTimeouts } from '../../../support/server/election-timeouts.ts';
+
+// Most cases restart a whole cluster, and wait for its election.
+useShortTimeouts();
 
 const quick = ['--stabilisation', '300'];
 
@@ -157,6 +161,7 @@ test('a rebuild from a copy, at another address, stops nobody', () =>
     await drill.start();
     for (const server of originals.slice(0, 2)) await server.start({ peers: [drill.address] });
     for (const server of originals.slice(0, 2)) await server.says('another cluster has this name');
+    await eventually('their election', async () => (await statusAt(first.address)).leader !== null);
     assert.is(await writeTo(first), 'written');
     assert.is((await statusAt(first.address)).self.alarm, null);
   }));
