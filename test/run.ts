@@ -123,7 +123,7 @@ async function repeatFailed(files: readonly TestFile[], options: RunOptions): Pr
 
 async function runAll(options: RunOptions): Promise<number> {
   if (options.failed && options.filters.length === 0) {
-    console.log('no file has failed in its last run\n\n0 passed, 0 failed, 0 skipped');
+    console.log('none of these files has failed in its last run\n\n0 passed, 0 failed, 0 skipped');
     return 0;
   }
   const found = findFiles(options);

@@ -202,7 +202,7 @@ test('--failed repeats the files that have failed, until they pass', async () =>
   assert.is((await runIn(directory, '--failed')).lastLine, '1 passed, 1 failed, 0 skipped');
   writeFileSync(join(directory, 'test/b.long.test.ts'), header + good);
   assert.is((await runIn(directory, '--failed')).lastLine, '1 passed, 0 failed, 0 skipped');
-  assert.match((await runIn(directory, '--failed')).output, 'no file has failed');
+  assert.match((await runIn(directory, '--failed')).output, 'none of these files has failed');
 });
 
 testWith(
