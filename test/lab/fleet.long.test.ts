@@ -12,6 +12,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
 import type { MemberEvent } from '../../src/index.ts';
 import { testWith } from '../requirements.ts';
+import { sample } from '../soak.ts';
 import { areBalanced, FleetMember, handovers, now } from '../support/fleet/fleet-member.ts';
 import { eventually } from '../support/process/eventually.ts';
 import { useShortTimeouts } from '../support/server/election-timeouts.ts';
@@ -157,7 +158,7 @@ async function cutOffTheLeader(fleet: Fleet, lab: Lab): Promise<void> {
 
 async function restartEach(fleet: Fleet): Promise<void> {
   const began = now();
-  for (const member of fleet.all) {
+  for (const member of fleet.all.slice(0, sample(4, 12))) {
     await fleet.end(member, 'stop');
     await fleet.untilTold(fleet.without([member]), [member], 'leave');
     await fleet.start(member);

@@ -3,8 +3,6 @@
  * at random moments, and opened again without its caches.
  */
 
-// runs alone: in a soak, it needs a whole core for a minute
-
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.ts';
