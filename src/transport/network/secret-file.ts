@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
-import { fileErrorText } from './file-errors.ts';
+import { fileErrorText, isKeyAsName } from './file-errors.ts';
 import { type NetworkSecret, newSecret, parseSecret, secretText } from './network-secret.ts';
 import { readUpTo } from './small-file.ts';
 
@@ -109,7 +109,7 @@ export function readBounded(path: string, file: number): string {
 
 function systemErrorText(error: NodeJS.ErrnoException, path: string): string {
   const { code, message } = error;
-  if (code === 'EACCES') return fileErrorText(error);
+  if (code === 'EACCES' || isKeyAsName(error)) return fileErrorText(error);
   if (code === 'ENOENT') return `${path}: no such file; to make one: quorate secret new ${path}`;
   if (code === 'EISDIR') return `${path}: it is a directory`;
   return `${path}: it cannot be read (${code ?? message})`;

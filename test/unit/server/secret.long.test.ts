@@ -10,6 +10,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../../src/base/log.ts';
 import { checked } from '../../../src/server/auth/certificate-files.ts';
+import { readBackupKeys } from '../../../src/server/backup/backup-keys.ts';
 import { exposureWarning, needsSecret } from '../../../src/server/process/exposure.ts';
 import { ServerSecret } from '../../../src/server/secret/server-secret.ts';
 import {
@@ -54,6 +55,19 @@ testWith(root)('a file that this user may not read names the user and the remedy
       assert.match(text, `user 1000 may not read ${file} (EACCES): "chown 1000" that file`);
     }
   });
+});
+
+test('a key that is given instead of its file is not repeated in the error', async () => {
+  const pem = `-----BEGIN PRIVATE KEY-----\n${'ab'.repeat(200)}\n-----END PRIVATE KEY-----`;
+  const reported = [
+    ...[key, 'ab'.repeat(32)].map((name) => thrownBy(() => readSecretFile(name)).message),
+    thrownBy(() => checked('key-file', () => fs.readFileSync(pem))).message,
+    await readBackupKeys('AGE-SECRET-KEY-1ABABAB').then(String, String),
+  ];
+  for (const text of reported) {
+    assert.match(text, 'a key was given instead of the name of a file');
+    assert.not.match(text, /abab/i);
+  }
 });
 
 test('a new secret is for its owner alone, and never takes the place of another', () => {
