@@ -7,6 +7,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
+import { asAccount } from './other-account.ts';
 import { fatalLevel, type LogLine } from './servers.ts';
 
 const program = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
@@ -29,7 +30,7 @@ export interface Outcome {
 export interface CommandOptions {
   readonly input?: string | Uint8Array;
   readonly environment?: Readonly<Record<string, string>>;
-  /** Run as this user; root only. */
+  /** Run as this user; needs root and `setpriv`. */
   readonly uid?: number;
   readonly millis?: number;
   /** Begins to read what it prints only when it has had to wait for that. */
@@ -87,9 +88,9 @@ function run(
   // Another user may not write what a coverage run collects in our directory, and would report it.
   // (Node passes the variable on by itself where it is not given.)
   const quiet = uid === undefined ? {} : { NODE_V8_COVERAGE: '' };
-  const child = spawn(file, words, {
+  const [first, ...rest] = [...(uid === undefined ? [] : asAccount(uid)), file, ...words];
+  const child = spawn(first as string, rest, {
     env: { ...Object.fromEntries(own), ...quiet, ...environment },
-    ...(uid === undefined ? {} : { uid, gid: uid }),
   });
   const waiting = [...keys];
   let out = '';

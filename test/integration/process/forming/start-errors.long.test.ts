@@ -10,12 +10,14 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { testWith, tool } from '../../../requirements.ts';
 import { assertLines, quorate } from '../../../support/process/commands.ts';
 import { recordsAt, type ServerProcess, Servers } from '../../../support/process/servers.ts';
 
 const quick = ['--stabilisation', '300'];
 const isRoot = process.getuid?.() === 0;
-const noMember = 65_534;
+const nobody = 65_534;
+const withoutRoot = isRoot ? testWith(tool('setpriv', 'system')) : test;
 
 test('flags win over the environment, the environment over the file', async () => {
   const servers = new Servers();
@@ -73,7 +75,7 @@ test('an address that is not of this machine, or has no number, is one line', as
   }
 });
 
-test('a data directory that cannot be used is one line that names it', async () => {
+withoutRoot('a data directory that cannot be used is one line that names it', async () => {
   const servers = new Servers();
   try {
     const file = path.join(servers.directory, 'file');
@@ -93,7 +95,7 @@ test('a data directory that cannot be used is one line that names it', async () 
     ];
     for (const [data, pattern] of rows) {
       // Root may write everywhere, so it becomes nobody for that one.
-      const as = isRoot && data === closed ? { uid: noMember } : {};
+      const as = isRoot && data === closed ? { uid: nobody } : {};
       const { code, err } = await quorate(['start', '--no-mdns', '-a', ':0', '--data', data], as);
       assert.is(code, 1, err);
       assertLines(err, [pattern], data);

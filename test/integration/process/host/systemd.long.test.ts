@@ -8,6 +8,7 @@ import * as path from 'node:path';
 import * as assert from 'uvu/assert';
 import { linux, root, testWith, tool } from '../../../requirements.ts';
 import { soakWith } from '../../../soak.ts';
+import { asAccount } from '../../../support/process/other-account.ts';
 import { Running } from '../../../support/process/running.ts';
 import { Servers } from '../../../support/process/servers.ts';
 import { EtcdMember } from '../etcd-member.ts';
@@ -93,9 +94,7 @@ soakAsRoot("as in etcd's unit file, the main process of a plain user sends READY
   try {
     fs.chmodSync(servers.directory, 0o777);
     await systemd.says('bound');
-    // It may read all files, because the clone may be in the home of root.
-    const reads = ['--inh-caps', '+dac_read_search', '--ambient-caps', '+dac_read_search'];
-    const words = ['setpriv', '--reuid', '65534', '--regid', '65534', '--clear-groups', ...reads];
+    const words = asAccount(65_534);
     const member = await EtcdMember.place(servers, 'm1', { ip: '127.0.0.1', words });
     await member.start({ environment: { NOTIFY_SOCKET: address } });
     await systemd.says('received');

@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { linux, namespaces, root, testWith, tool } from '../../../requirements.ts';
 import { clientDoors, libraryResult, openDoors } from '../../../support/access/doors.ts';
 import { freePort } from '../../../support/process/free-port.ts';
+import { asAccount } from '../../../support/process/other-account.ts';
 import { Running } from '../../../support/process/running.ts';
 import {
   type Host,
@@ -20,11 +21,8 @@ import { EtcdMember } from '../etcd-member.ts';
 const test = testWith(root, linux, tool('setpriv', 'system'));
 const [own, friend, other] = [61_001, 61_002, 61_003];
 
-/** Runs a server in an account. It may read all files, because the clone may be in root's home. */
 function account(uid: number): Host {
-  const reads = ['--inh-caps', '+dac_read_search', '--ambient-caps', '+dac_read_search'];
-  const ids = ['--reuid', `${uid}`, '--regid', `${uid}`, '--clear-groups'];
-  return { ip: '127.0.0.1', words: ['setpriv', ...ids, ...reads] };
+  return { ip: '127.0.0.1', words: asAccount(uid) };
 }
 
 async function as<T>(uid: number, work: () => Promise<T>): Promise<T> {
