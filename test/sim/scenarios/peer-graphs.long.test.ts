@@ -33,7 +33,7 @@ const reached = { givenUp: 0, keptUsed: 0, keptByLeader: 0, together: 0 };
 class Clients {
   /** The clusters that may have been used before their server got PEERS. */
   readonly #used = new Set<string>();
-  /** The cluster in which each server has acknowledged a write, while it has that disk. */
+  /** The cluster in which each server has first acknowledged a write, while it has that disk. */
   readonly #kept = new Map<UncheckedServer, string>();
   #leases = 0;
 
@@ -44,7 +44,7 @@ class Clients {
     const namesOthers = peers.some((address) => address !== server.address);
     if (!namesOthers || leader) this.#used.add(clusterId);
     write(server, ++this.#leases, () => {
-      this.#kept.set(server, clusterId);
+      this.#kept.getOrInsert(server, clusterId);
       const own = server.records.find((record) => clusterIdOf(record, sha256) === clusterId);
       if (!namesOthers || own?.bootstrapMembers.length !== 1) return;
       reached[leader ? 'keptByLeader' : 'keptUsed'] += 1;
