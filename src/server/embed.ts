@@ -25,12 +25,13 @@ export interface ServerOptions
       | 'asEtcd'
       | 'isOpenImplied'
       | 'plainMetrics'
+      | 'hidesAccounts'
     >
   > {
   /** The name of this server. @default the name in the data directory, or else a new, unique one */
   readonly id?: string;
   /** The file with the secret of the cluster. @default QUORATE_SECRET_FILE; else the server makes
-   * or finds a secret for this account, if other machines can reach it */
+   * or finds a secret for this account, if other machines or accounts can reach it */
   readonly secretFile?: string;
   /** The secret itself, instead of `secretFile`: its text, or 64 hexadecimal digits. */
   readonly secret?: string | undefined;

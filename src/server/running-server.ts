@@ -7,6 +7,7 @@
 
 import { randomInt } from 'node:crypto';
 import { EtcdUpkeep } from '../api/etcd/etcd-upkeep.ts';
+import { validateNewcomer } from '../api/etcd/listed-members.ts';
 import { readInTurns } from '../api/http/socket-reads.ts';
 import { serveStream } from '../api/quorate/batch/stream-call.ts';
 import { type Address, hostOf, portOf } from '../base/encoding/addresses.ts';
@@ -45,7 +46,7 @@ import { openLogAtStart } from './data-directory/start-log.ts';
 import type { ServerFleet } from './fleet/server-fleet.ts';
 import type { Fronts } from './fronts.ts';
 import { detectHostId } from './host-id.ts';
-import { warnOfOpenPeers } from './process/exposure.ts';
+import { warnOfUsers } from './process/exposure.ts';
 import { LoopDelay } from './process/loop-delay.ts';
 import { checkPort } from './process/port-check.ts';
 import type { Ask } from './process/terminal.ts';
@@ -155,6 +156,10 @@ export class RunningServer implements ServerRun {
           this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, this.#localClients),
         ...deps.reports,
         strangers: this.#greeter,
+        ...(config.open &&
+          config.secret === null && {
+            validateNewcomer: (at) => validateNewcomer(this.#node.api, at),
+          }),
         create: () => this.#create(),
         takeClusterName: (clusterName) => {
           void this.#stop({ reason: 'adopted', message: 'stopped', clusterName });
@@ -171,7 +176,7 @@ export class RunningServer implements ServerRun {
     deps.fleet.attach(this.#node);
     this.#fronts.memory.replica = this.#node.api;
     for (const front of this.#fronts.all) front.serve(this.#node.api);
-    if (config.secret === null) warnOfOpenPeers(this.#node.api, this.#log);
+    warnOfUsers(this.#node.api, backgroundClock, this.#log);
     const upkeep = { ...config, usesTls: usesTls(config), hash: hashText };
     this.#upkeep = new EtcdUpkeep(upkeep, this.#node.api, backgroundClock);
     this.#upkeep.start();

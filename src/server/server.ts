@@ -15,7 +15,9 @@ import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
 import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
 import { localStreams } from '../transport/network/local-stream.ts';
 import type { ClientDialer } from '../transport/transport.ts';
+import { tellsOwners } from './auth/local-accounts.ts';
 import { securityOf } from './auth/security.ts';
+import { watchSecret } from './auth/watched-secret.ts';
 import { continuousBackups } from './backup/backups.ts';
 import { connectionTo, saveByCommand } from './backup/commands.ts';
 import { restoreAtStart } from './backup/restore-at-start.ts';
@@ -109,7 +111,7 @@ export async function startServer(
   const log = timeline.tee(surroundings.log);
   const { fatal, giveUp } = surroundings;
   const { config: heeded, ...noted } = await heedNote(given, { ...surroundings, log });
-  const secret = new ServerSecret(heeded, log);
+  const secret = new ServerSecret({ ...heeded, hidesAccounts: !(await tellsOwners()) }, log);
   const { config } = secret;
   await restoreAtStart(config, log, giveUp);
   const security = await securityOf(config, log);
@@ -134,7 +136,9 @@ export async function startServer(
     settings: await settingsSummary(config),
   };
   const fleet = new ServerFleet(config, { clock: nodeClock, log, meters });
+  const secretReloads = watchSecret(secret, backgroundClock, log);
   const close = async (): Promise<void> => {
+    secretReloads.cancel();
     fleet.end();
     backups?.stop();
     security.stop();

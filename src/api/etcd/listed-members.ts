@@ -6,6 +6,7 @@
  */
 
 import { formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
 import type { MemberStatus } from '../../proto/client/client-messages.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
 import type { Listing } from '../../state/commands/cluster-commands.ts';
@@ -38,14 +39,29 @@ export function listedMembers(
   const announced = new Set(stored.filter(({ peerId }) => peerId === ''));
   const members = replica.status().members.map((member): ListedMember => {
     const { peerId, addresses } = member;
-    const isFromThere = ({ peerUrls }: Listing): boolean =>
-      peerUrls.some((url) => addresses.includes(addressOf(url) ?? ''));
-    const own = stored.find((one) => one.peerId === peerId) ?? [...announced].find(isFromThere);
+    const own = stored.find((one) => one.peerId === peerId) ?? [...announced].find(isAt(addresses));
     if (own !== undefined) announced.delete(own);
     const plain = { id: idOf(peerId, hashing), peerUrls: [], clientUrls: [], isLearner: false };
     return { member, listing: { ...(own ?? plain), peerId } };
   });
   return [...members, ...[...announced].map((listing) => ({ listing, member: null }))];
+}
+
+/** Why a server with these addresses may not join an open cluster; null: it may. While
+ * authentication is on, a newcomer would get around all logins, so it must be announced. */
+export function validateNewcomer(
+  { auth, state }: Pick<ReplicaApi, 'auth' | 'state'>,
+  addresses: readonly string[],
+): ErrorInfo | null {
+  const announced = state?.listings.listings.filter(({ peerId }) => peerId === '') ?? [];
+  if (auth?.state.tokenKey === null || announced.some(isAt(addresses))) return null;
+  const command = `etcdctl --user root member add NAME --peer-urls http://${addresses[0]}`;
+  const message = `authentication is on, so a new server must be announced: ${command}`;
+  return { code: 'PERMISSION_DENIED', message };
+}
+
+function isAt(addresses: readonly string[]): (listing: Listing) => boolean {
+  return ({ peerUrls }) => peerUrls.some((url) => addresses.includes(addressOf(url) ?? ''));
 }
 
 /** The `host:port` of a URL such as `https://10.0.0.4:2380`; null if the text is not such a URL. */

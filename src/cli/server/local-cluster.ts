@@ -12,7 +12,7 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { CommandError, hasCode } from '../../base/errors.ts';
 import { defaultTargets, localTargets } from '../../client/default-targets.ts';
-import { isOwnAccountHidden } from '../../server/auth/local-accounts.ts';
+import { isOwnAccountHidden, tellsOwners } from '../../server/auth/local-accounts.ts';
 import { startOwnProgram } from '../../server/own-program.ts';
 import { checkPort } from '../../server/process/port-check.ts';
 import { print, secretOf } from '../common/context.ts';
@@ -80,6 +80,13 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
   });
   const addresses = await freeAddresses(servers, port);
   const directory = data ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-'));
+  // Where accounts cannot be told apart, a secret would keep the browser and etcdctl out too.
+  const servesAll = isOwnAccountHidden() || !(await tellsOwners());
+  const { QUORATE_LOCAL_ACCOUNTS: accounts, QUORATE_SECRET_FILE: secretFile } = process.env;
+  if (servesAll && !accounts && !secretFile) {
+    process.env['QUORATE_LOCAL_ACCOUNTS'] = 'all';
+    print('this system does not tell accounts apart, so all of them can use this cluster');
+  }
   const cluster = new LocalCluster(addresses, directory);
   // The cleanup is in an exit handler, so that it also runs if this process exits because its
   // output was closed, as by `head`.
@@ -207,13 +214,9 @@ class LocalCluster {
     // a server at this address.
     if (peers.length === 0) args.push('--leader');
     else args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);
-    // In a sandbox that shows all accounts as one, the servers would not even admit each other.
-    const accounts = isOwnAccountHidden() ? { QUORATE_LOCAL_ACCOUNTS: 'all' } : {};
-    const environment = Object.entries({
-      QUORATE_LOG_LEVEL: 'error',
-      ...accounts,
-      ...process.env,
-    }).filter(([name]) => !name.startsWith('QUORATE_') || settings.includes(name));
+    const environment = Object.entries({ QUORATE_LOG_LEVEL: 'error', ...process.env }).filter(
+      ([name]) => !name.startsWith('QUORATE_') || settings.includes(name),
+    );
     const child = startOwnProgram(['start', ...args, '--no-mdns'], {
       // Each server has its own process group, so that Ctrl-C on the terminal reaches only this
       // process.

@@ -64,6 +64,9 @@ export interface ControlDeps {
   ) => Promise<DiscoveryReply['answer']>;
   /** Called when another member reports that log entry `index` has removed this server. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
+  /** Why a new server with these addresses may not join; null: it may. Asked when this server's
+   * state is current. @default every server that has a link may join */
+  readonly validateNewcomer?: (addresses: readonly string[]) => ErrorInfo | null;
 }
 
 type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
@@ -159,7 +162,7 @@ export class Control {
     const { ref } = message;
     const replica = this.#deps.replica();
     if (replica === null) this.send(peer, { type: 'rejected', ref, error: notMember });
-    else if (message.type === 'join') this.#join(replica, peer, message);
+    else if (message.type === 'join') this.#vet(replica, peer, message);
     else this.#answerAsLeader(replica, peer, message);
   }
 
@@ -310,6 +313,21 @@ export class Control {
   }
 
   // ---- joining ----
+
+  /** Checks a newcomer at the server that it has asked, because the leader may have no link to it.
+   * A server that was in this cluster, or was restored with it, is no newcomer: it has the data. */
+  #vet(replica: ClusterReplica, peer: PeerId, request: JoinRequest): void {
+    const { peers, validateNewcomer } = this.#deps;
+    if (validateNewcomer === undefined) return this.#join(replica, peer, request);
+    replica.reads.barrier((failure) => {
+      const { addresses = [], formerClusterId } = peers.peerHandshake(peer) ?? {};
+      const isMember = replica.core.configuration.members.some(({ peerId }) => peerId === peer);
+      const isKnown = isMember || formerClusterId === replica.identity.clusterId;
+      const error = failure ?? (isKnown ? null : validateNewcomer(addresses));
+      if (error === null) this.#join(replica, peer, request);
+      else this.#rejecter(peer, request.ref)(error);
+    });
+  }
 
   #join(replica: ClusterReplica, peer: PeerId, request: JoinRequest): void {
     const { ref } = request;

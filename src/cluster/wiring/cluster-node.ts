@@ -70,7 +70,7 @@ import { type ClusterReplica, MembershipRunner } from '../membership/membership-
 import { OrderlyStop } from '../membership/orderly-stop.ts';
 import type { MembershipPolicy } from '../membership/planner/policy.ts';
 import { Messenger } from '../messages/messenger.ts';
-import { Control } from '../operator/control.ts';
+import { Control, type ControlDeps } from '../operator/control.ts';
 import { Operator } from '../operator/operator.ts';
 import { replicaApi } from './replica-api.ts';
 import { backupStatus, clusterStatus } from './status.ts';
@@ -117,6 +117,7 @@ export interface ClusterNodeOptions
 export interface ClusterNodeDeps
   extends Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace'>,
     Pick<ClusterFormationDeps, 'create' | 'takeClusterName' | 'strangers'>,
+    Pick<ControlDeps, 'validateNewcomer'>,
     Pick<UnusedClusterDeps, 'gaveUp'> {
   readonly clock: Clock;
   readonly log: Log;

@@ -37,23 +37,16 @@ const nameMillisMax = 10_000;
 /** What a server asks its operating system about accounts. */
 export interface AccountSystem {
   readonly owners: Pick<SocketOwners, 'find'>;
-  /** Whether the system tells who owns a socket. */
-  tellsOwners(): Promise<boolean>;
   /** Whether a uid stands for exactly one account here. */
   isDistinct(uid: number): boolean;
   /** The uid of this process. A program that embeds a server may change it. */
   ownUid(): number | undefined;
 }
 
-type Settings = Pick<
-  ServerConfig,
-  'secret' | 'open' | 'localAccounts' | 'asEtcd' | 'isOpenImplied' | 'etcdListen' | 'host' | 'port'
->;
-
 /** Builds the rule for whom a server serves without credentials.
  * @throws QuorateError if `local-accounts` names an account that the server cannot recognise */
 export async function admissionOf(
-  config: Settings,
+  config: ServerConfig,
   log: Log,
   system = thisSystem(),
 ): Promise<Admission> {
@@ -78,17 +71,19 @@ export async function admissionOf(
   };
 }
 
-async function accountsOf(config: Settings, log: Log, system: AccountSystem): Promise<Admission> {
+async function accountsOf(
+  config: ServerConfig,
+  log: Log,
+  system: AccountSystem,
+): Promise<Admission> {
   const { localAccounts: names } = config;
   if (names.includes('all')) return everybody;
   if (names.includes('none')) return (_, answer) => answer(false);
-  if (!(await system.tellsOwners())) {
-    const result =
-      config.secret === null
-        ? 'all accounts of this machine are served: a secret keeps them out'
-        : 'every client needs the secret, a certificate or a login: see local-accounts';
-    log.warn({}, `this system does not tell which account has connected, so ${result}`);
-    return (_, answer) => answer(config.secret === null);
+  if (config.hidesAccounts) {
+    const result = 'every client needs the secret, a certificate or a login: see local-accounts';
+    if (!config.open) log.info({}, `this system does not tell accounts apart, so ${result}`);
+    // Only an open server has no secret on such a system (`needsSecret`).
+    return (_, answer) => answer(config.open && config.secret === null);
   }
   const uids = await Promise.all(names.map(uidOf));
   const hidden = names.find((_, at) => !system.isDistinct(uids[at] as number));
@@ -128,11 +123,9 @@ export function isOwnAccountHidden(system = thisSystem()): boolean {
 
 /** Asks the system on which this process runs. */
 function thisSystem(): AccountSystem {
-  const owners = new SocketOwners(backgroundClock);
   const overflowUid = textOf('/proc/sys/kernel/overflowuid');
   return {
-    owners,
-    tellsOwners: () => findsOwnSocket(owners),
+    owners: new SocketOwners(backgroundClock),
     isDistinct: distinctUids(textOf('/proc/self/uid_map'), overflowUid),
     ownUid: () => process.geteuid?.(),
   };
@@ -153,9 +146,9 @@ export function distinctUids(
     uid !== shared && ranges.some(({ first, count }) => uid >= first && uid < first + count);
 }
 
-/** Tries the look-up on a connection within this process. The name of the system is not enough:
- * WSL 1 and Android count as Linux, but their tables are empty or hidden. */
-async function findsOwnSocket(owners: SocketOwners): Promise<boolean> {
+/** Whether the system tells who owns a socket, by a trial within this process. The name of the
+ * system is not enough: WSL 1 and Android count as Linux, but their tables are empty or hidden. */
+export async function tellsOwners({ owners } = thisSystem()): Promise<boolean> {
   if (process.platform !== 'linux') return false;
   const listener = createServer((socket) => socket.on('error', () => undefined).resume());
   try {

@@ -4,6 +4,7 @@
  * authorities are enough.
  */
 
+import type { Clock } from '../../base/clock.ts';
 import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
 import type { Log } from '../../base/log.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
@@ -14,6 +15,7 @@ interface Exposed extends Omit<SettingValues, 'listen'> {
   readonly host: string;
   readonly secret: NetworkSecret | null;
   readonly plainMetrics: readonly string[];
+  readonly hidesAccounts?: boolean;
 }
 
 /** What an unauthenticated client could do at the address of each setting. */
@@ -45,9 +47,11 @@ function unprotected(config: Exposed): readonly [keyof typeof dangers, host: str
 }
 
 /** Whether a server must find or make a secret: it was given none, is not `open`, and other
- * machines can reach it, or it makes certificates. */
+ * machines can reach it, it makes certificates, or nothing else would keep other accounts out. */
 export function needsSecret(config: Exposed): boolean {
-  return config.secret === null && !config.open && (config.tls || unprotected(config) !== null);
+  if (config.secret !== null || config.open) return false;
+  const servesOthers = config.hidesAccounts === true && !config.localAccounts.includes('all');
+  return config.tls || servesOthers || unprotected(config) !== null;
 }
 
 /** Refuses new settings of a running server that would let other machines in without a secret.
@@ -84,15 +88,20 @@ export function exposureWarning(config: Exposed): string | null {
   return 'without a secret, admitted accounts can use the library without a certificate';
 }
 
-/** Warns whenever a server without a secret learns that authentication is on. */
-export function warnOfOpenPeers(replica: ReplicaApi, log: Log): void {
-  let wasOn = false;
+/** How long users may exist while authentication is off before the log says so, milliseconds. A
+ * script or a replay of the log passes through that state in less time. */
+const uncheckedMillisMax = 10_000;
+
+/** Warns of users that limit nobody, after the server's start and after each change of users. */
+export function warnOfUsers(replica: ReplicaApi, clock: Clock, log: Log): void {
+  const check = (): void => {
+    const { tokenKey, users } = replica.auth?.state ?? {};
+    if (tokenKey !== null || !users?.size) return;
+    log.warn({}, 'authentication is off, so the users limit nobody: run "quorate auth enable"');
+  };
+  let timer = clock.after(uncheckedMillisMax, check);
   replica.onAuthChanged(() => {
-    const isOn = replica.auth?.state.tokenKey != null;
-    const message =
-      'authentication is on, but the cluster has no secret: anyone whom this server admits ' +
-      'can join as a server and get all data; give all servers a secret (--secret-file FILE)';
-    if (isOn && !wasOn) log.warn({}, message);
-    wasOn = isOn;
+    timer.cancel();
+    timer = clock.after(uncheckedMillisMax, check);
   });
 }

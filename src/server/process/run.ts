@@ -8,8 +8,6 @@ import { QuorateError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { backgroundClock } from '../../base/node-clock.ts';
 import { handOverMillisMax } from '../../cluster/membership/orderly-stop.ts';
-import { parseSecret } from '../../transport/network/network-secret.ts';
-import { readSecretFile } from '../../transport/network/secret-file.ts';
 import { readInTime } from '../auth/watched-files.ts';
 import { type StartedServer, startServer } from '../server.ts';
 import {
@@ -72,7 +70,7 @@ export async function runServer(
   process.on('SIGHUP', () => {
     // On a terminal, SIGHUP means that the window was closed.
     if (hasTerminal) stop();
-    else void reloader.reload(target).then(() => reloadKept(config, starting, log));
+    else void reloader.reload(target);
   });
   let server: StartedServer;
   try {
@@ -101,20 +99,6 @@ async function readAgain(sources: ConfigSources, active: ServerConfig): Promise<
       return { ok: false, errors: [error.message], readable: active };
   }
   return readConfig(sources);
-}
-
-/** Reads again the file of a secret that no setting names, because the account keeps it. */
-async function reloadKept(given: ServerConfig, starting: Promise<StartedServer>, log: Log) {
-  const secret = (await starting.catch(() => null))?.secret;
-  const path = secret?.config.secretFile ?? null;
-  if (secret === undefined || path === null || given.secret !== null) return;
-  try {
-    await readInTime(path, backgroundClock);
-    secret.change(parseSecret(readSecretFile(path)));
-    log.info({ secretIds: secret.greeting.keys }, 'the secret was read again');
-  } catch (error) {
-    log.error({ setting: 'secret', error: (error as Error).message }, 'setting not changed');
-  }
 }
 
 /** The settings that SIGHUP can change. */

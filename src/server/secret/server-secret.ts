@@ -224,10 +224,10 @@ async function isOnlyMember(data: string, { membership }: OpenDirectory): Promis
 
 function noCommonSecret(data: string) {
   return invalidInput(
-    `other machines can reach this server, so it needs the secret of its cluster, but data ` +
-      `directory ${data} names none, and the cluster has other members; nothing was changed. If ` +
-      'the cluster has a secret, give it with --secret-file (make: SECRET). Otherwise add --open ' +
-      '(make: OPEN=1), which lets anyone in; or stop all servers, and give them one file from ' +
-      '"quorate secret new"',
+    'other machines or accounts can reach this server, so it needs the secret of its cluster, ' +
+      `but data directory ${data} names none, and the cluster has other members; nothing was ` +
+      'changed. If the cluster has a secret, give it with --secret-file (make: SECRET). ' +
+      'Otherwise add --open (make: OPEN=1), which lets anyone in; or stop all servers, and give ' +
+      'them one file from "quorate secret new"',
   );
 }

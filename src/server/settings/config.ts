@@ -36,6 +36,9 @@ export interface ServerConfig extends Omit<SettingValues, 'listen'> {
   readonly isOpenImplied: boolean;
   /** The addresses of `metricsListen` whose URLs for `quorate etcd` have no TLS, if others have. */
   readonly plainMetrics: readonly string[];
+  /** True if the system does not tell which account has connected. The server finds that out at
+   * its start. */
+  readonly hidesAccounts?: boolean;
 }
 
 /** Unchecked settings: strings from flags and environment, any YAML value from a file. */

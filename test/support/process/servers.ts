@@ -110,11 +110,13 @@ export class ServerProcess {
   /** Starts the process, whatever becomes of it. */
   launch(options: StartOptions = {}): void {
     const { flags = [], environment = {}, program = built } = options;
+    // Elsewhere a server would make a secret, which most clients of the tests do not have.
+    const accounts = process.platform === 'linux' ? {} : { QUORATE_LOCAL_ACCOUNTS: 'all' };
     const args = this.command(options);
     const [file, ...words] = [...this.#host.words, process.execPath, program, ...args, ...flags];
     const child = spawn(file as string, words, {
       stdio: ['ignore', 'ignore', 'pipe'],
-      env: { ...process.env, ...timeoutVariables(), ...environment },
+      env: { ...process.env, ...accounts, ...timeoutVariables(), ...environment },
     });
     this.#child = child;
     this.#exited = new Promise((resolve) => {

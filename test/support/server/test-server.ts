@@ -12,5 +12,13 @@ import { timeoutOptions } from './election-timeouts.ts';
  * timeouts, and with small segments, however much a test writes. */
 export function createTestServer(options: ServerOptions): Promise<Server> {
   const defaults = { listen: '127.0.0.1:0', mdns: false, segmentBytesMax: 4 * mebibyte };
-  return createServer({ ...defaults, log: silentLog, ...timeoutOptions(), ...options });
+  // Elsewhere a server would make a secret, which most clients of the tests do not have.
+  const accounts = process.platform === 'linux' ? {} : { localAccounts: ['all'] };
+  return createServer({
+    ...defaults,
+    ...accounts,
+    log: silentLog,
+    ...timeoutOptions(),
+    ...options,
+  });
 }

@@ -225,7 +225,7 @@ testWith(terminal)(
   },
 );
 
-test('a secret that the account keeps is carried by a pipe, and changed by SIGHUP', async () => {
+test('a secret that the account keeps is carried by a pipe, and changed in its file', async () => {
   const servers = new Servers(quick);
   try {
     const [ann, bob] = [accountIn(servers, 'ann'), accountIn(servers, 'bob')];
@@ -241,7 +241,6 @@ test('a secret that the account keeps is carried by a pipe, and changed by SIGHU
     assert.is((await quorate(['secret', 'add'], { input, environment: bob })).code, 0);
     assert.is((await at(bob, 'put', 'k', 'v')).code, 0);
     fs.copyFileSync(newSecret(servers, 'next.key'), String(file));
-    server.signal('SIGHUP');
     await server.says('the secret was read again');
     assert.is(await server.stop(), 0);
     await server.start(options);

@@ -52,7 +52,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
       ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Replica,
   };
   const control = new Control(deps as unknown as ControlDeps);
-  return { control, reported, learned, peerHandshake, peer, clock: deps.clock };
+  return { control, deps, reported, learned, peerHandshake, peer, clock: deps.clock };
 }
 
 const removed = { type: 'removed', memberId: 7, index: 9, mayRejoin: false };
@@ -110,6 +110,35 @@ test('an admission that follows giveUp in the log is reported as a rejection', (
   const member = { peerId: peer, incarnation: 'a'.repeat(16), name: 's8' };
   control.frame(peer, encodeControl({ type: 'join', ref: 1, member, machineVersion: 1 }));
   assert.equal(reported, [{ type: 'rejected', ref: 1, error: givenUpError }]);
+});
+
+test('a newcomer is checked after a read barrier, but no member and no former member', () => {
+  const refused = { code: 'PERMISSION_DENIED', message: 'not announced' };
+  const noLeader = { code: 'NO_LEADER', message: 'no leader' };
+  for (const [peer, handshake, barrier, wanted] of [
+    ['q8', { clusterId: null }, null, refused],
+    ['q8', { clusterId: 'c1' }, null, refused],
+    ['q8', { clusterId: null, formerClusterId: 'c2' }, null, refused],
+    ['q8', { clusterId: null, addresses: ['announced:1'] }, noLeader, noLeader],
+    ['q8', { clusterId: null, addresses: ['announced:1'] }, null, 'asked'],
+    ['q8', { clusterId: null, formerClusterId: 'c1' }, null, 'asked'],
+    ['q2', { clusterId: 'c1' }, null, 'asked'],
+  ] as const) {
+    const asked: string[] = [];
+    const { control, deps, reported, peerHandshake } = stage(peer, null, true, {
+      identity: { clusterId: 'c1' },
+      core: { status: () => ({ role: 'leader' }), configuration: { members: [{ peerId: 'q2' }] } },
+      reads: { barrier: (then: (error: unknown) => void) => then(barrier) },
+      versions: { validateJoiningServer: () => null },
+      membership: { join: () => asked.push('asked') },
+    });
+    const validateNewcomer = ([address]: string[]) => (address === 'announced:1' ? null : refused);
+    Object.assign(deps, { validateNewcomer });
+    Object.assign(peerHandshake, handshake);
+    const member = { peerId: 'q8', incarnation: 'a'.repeat(16), name: 's8' };
+    control.frame(peer, encodeControl({ type: 'join', ref: 1, member, machineVersion: 1 }));
+    assert.equal([...asked, ...reported.map((one) => 'error' in one && one.error)], [wanted]);
+  }
 });
 
 /** What the leader of n1, n2 and n3 answers through a follower. Its planner replies with what it

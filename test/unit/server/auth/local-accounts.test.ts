@@ -10,6 +10,7 @@ import {
   admissionOf,
   distinctUids,
 } from '../../../../src/server/auth/local-accounts.ts';
+import { needsSecret } from '../../../../src/server/process/exposure.ts';
 import { type RawConfig, readConfig } from '../../../../src/server/settings/config.ts';
 import { newSecretText } from '../../../../src/transport/network/network-secret.ts';
 import type { Owner } from '../../../../src/transport/network/socket-owners.ts';
@@ -35,16 +36,22 @@ interface Setup extends Partial<AccountSystem> {
   readonly secret?: string;
   readonly environment?: Record<string, string>;
   readonly localPort?: number;
+  readonly hidesAccounts?: boolean;
   readonly log?: CollectedLog;
 }
 
 function admission(flags: RawConfig, setup: Setup) {
-  const { secret, environment = {}, log = new CollectedLog(), ...system } = setup;
+  const {
+    secret,
+    environment = {},
+    log = new CollectedLog(),
+    hidesAccounts = false,
+    ...system
+  } = setup;
   const read = readConfig({ flags, environment, secret });
   if (!read.ok) throw new Error(read.errors.join());
-  return admissionOf(read.config, log, {
+  return admissionOf({ ...read.config, hidesAccounts }, log, {
     owners: { find: ({ remotePort = 0 }, answer) => answer(clients[remotePort]?.[1] ?? null) },
-    tellsOwners: async () => true,
     isDistinct: distinctUids('0 0 4294967295\n', '65534\n'),
     ownUid: () => 1000,
     ...system,
@@ -122,12 +129,24 @@ test('with PrivateUsers, the default works, and a further account is an error', 
   assert.match(await failure({ localAccounts: '1001' }, { isDistinct }), 'PrivateUsers=no');
 });
 
-test('where the system cannot tell, a server with a secret admits nobody', async () => {
-  const [tellsOwners, log] = [async () => false, new CollectedLog()];
-  assert.is(await admitted({}, { tellsOwners, secret, log }), '');
-  assert.is(await admitted({}, { tellsOwners, log }), everyone);
-  assert.is(await admitted({ localAccounts: 'all' }, { tellsOwners, secret, log }), everyone);
-  assert.is(log.lines.filter(({ event }) => event.includes('does not tell')).length, 2);
+test('where the system cannot tell, only a setting admits an account', async () => {
+  const hidesAccounts = true;
+  assert.is(await admitted({}, { hidesAccounts, secret }), '');
+  assert.is(await admitted({}, { hidesAccounts }), '');
+  assert.is(await admitted({ localAccounts: 'all' }, { hidesAccounts, secret }), everyone);
+  assert.is(await admitted({ open: true }, { hidesAccounts }), everyone);
+});
+
+test('where the system cannot tell, a server needs a secret, unless it serves all', () => {
+  const needs = (flags: RawConfig, hidesAccounts = true): boolean => {
+    const read = readConfig({ flags, environment: {} });
+    return read.ok && needsSecret({ ...read.config, hidesAccounts });
+  };
+  assert.equal([needs({}), needs({ localAccounts: '7' })], [true, true]);
+  assert.equal(
+    [needs({}, false), needs({ localAccounts: 'all' }), needs({ open: true })],
+    [false, false, false],
+  );
 });
 
 test('a connection whose owner cannot be looked up is closed', async () => {
