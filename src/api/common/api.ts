@@ -44,6 +44,8 @@ export interface Api {
   readonly jsonPaths: Readonly<Record<string, string>>;
   /** Whether unknown fields in JSON are an error. Otherwise they are ignored. */
   readonly isStrict: boolean;
+  /** Whether an empty bound of a range in JSON is an error. @default false */
+  readonly guardsRanges?: boolean;
   /** Returns how much of each of this API's limits is used, for the metrics. */
   readonly usages?: () => readonly Usage[];
   /** Called before the replica behind this API stops, while open calls can still send messages. */

@@ -95,7 +95,11 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   // Node's server sets its timeout again after the response.
   request.socket.setTimeout(0);
   const bytesAs = query.has('text') ? 'utf8' : 'base64';
-  const style = { bytesAs, isStrict: api.isStrict } as const;
+  const style = {
+    bytesAs,
+    isStrict: api.isStrict,
+    guardsRanges: api.guardsRanges === true,
+  } as const;
   const { input, output } = descriptorOf(name);
   let messages: readonly Uint8Array[];
   try {

@@ -23,6 +23,8 @@ export interface JsonStyle {
   readonly bytesAs: 'base64' | 'utf8';
   /** Whether unknown fields are an error. Otherwise they are ignored. */
   readonly isStrict: boolean;
+  /** Whether an empty bound of a range is an error (`boundOf`). @default false */
+  readonly guardsRanges?: boolean;
 }
 
 /** Converts an encoded message to JSON. */
@@ -68,12 +70,34 @@ export function bytesOf(type: DescMessage, json: unknown, style: JsonStyle): Uin
     const standard = mapScalars(type, json as JsonValue, style, (field, value) => {
       if (field.scalar === ScalarType.UINT64 && Number(value) < 0)
         throw new Error(`${field.name} must be from 0 on`);
-      return typeof value === 'string' ? standardText(field, value, style) : value;
+      if (typeof value !== 'string') return value;
+      const text = standardText(field, value, style);
+      return style.guardsRanges && field.scalar === ScalarType.BYTES ? boundOf(field, text) : text;
     });
     return toBinary(type, fromJson(type, standard));
   } catch (error) {
     throw new ProtobufError((error as Error).message);
   }
+}
+
+/** The messages in which an empty `key` would delete or grant all keys before `end`. */
+const withGuardedKey = ['DeleteRequest', 'Permission'];
+
+/**
+ * Checks a `bytes` field that may bound a range. Scripts build JSON from variables, and an unset
+ * variable must not widen a range. So "after all keys" is one zero byte here, as in etcd.
+ * @returns the field in base64, as gRPC has it
+ * @throws Error if the bound is empty
+ */
+function boundOf({ name, parent }: DescField, base64: string): string {
+  const isEnd = name === 'end';
+  if (!isEnd && !(name === 'key' && withGuardedKey.includes(parent.name))) return base64;
+  const bytes = Buffer.from(base64, 'base64');
+  if (bytes.length > 0) return isEnd && bytes.length === 1 && bytes[0] === 0 ? '' : base64;
+  const other = isEnd
+    ? 'to end after all keys, give a zero byte ("AA==", or "\\u0000" with ?text)'
+    : 'to begin before all keys, give only end';
+  throw new Error(`${name} is empty: perhaps a variable is not set; ${other}`);
 }
 
 /** Returns a copy of a JSON message with `map` applied to each scalar, and without unknown fields.

@@ -93,6 +93,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     },
     jsonPaths: Object.fromEntries(jsonPaths),
     isStrict: true,
+    guardsRanges: true,
     usages: () => multiplexers.usages(),
     leave: () => {
       top.stop();

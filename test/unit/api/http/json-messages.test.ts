@@ -5,7 +5,7 @@
 import { type DescMessage, fromBinary, toJson } from '@bufbuild/protobuf';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { jsonOf, requestsIn } from '../../../../src/api/http/json-messages.ts';
+import { bytesOf, jsonOf, requestsIn } from '../../../../src/api/http/json-messages.ts';
 import { txnOpsMax } from '../../../../src/base/limits.ts';
 import { mebibyte } from '../../../../src/base/text/units.ts';
 import { descriptors } from '../../../../src/proto/descriptors.ts';
@@ -53,6 +53,24 @@ test('the JSON of a large value takes little more of the heap than its text', ()
   const grown = process.memoryUsage().heapUsed - before;
   assert.ok(grown < 16 * mebibyte, `${grown} bytes`);
   assert.ok(JSON.stringify(json).length > 5 * mebibyte);
+});
+
+test('an unset variable widens no range, in any message that has one', () => {
+  const style = { bytesAs: 'utf8', isStrict: true, guardsRanges: true } as const;
+  const parse = (name: string, json: object) => {
+    const type = descriptors().getMessage(`quorate.v1.${name}`) as DescMessage;
+    return jsonOf(type, bytesOf(type, json, style), style);
+  };
+  for (const name of ['GetRequest', 'DeleteRequest', 'Compare', 'WatchRequest', 'Permission']) {
+    assert.throws(() => parse(name, { key: 'a', end: '' }), /end is empty/);
+    assert.equal(parse(name, { key: 'a', end: '\0' }), { key: 'a', end: '' });
+    assert.equal(parse(name, { end: '\0\0' }), { end: '\0\0' });
+  }
+  const nested = (range: object) => ({ failure: [{ txn: { success: [{ delete: range }] } }] });
+  assert.throws(() => parse('TxnRequest', nested({ key: 'a', end: '' })), /end is empty/);
+  assert.throws(() => parse('TxnRequest', nested({ key: '', end: 'b' })), /key is empty/);
+  assert.throws(() => parse('Permission', { key: '', end: 'b' }), /key is empty/);
+  assert.equal(parse('GetRequest', { key: '', prefix: true }), { prefix: true });
 });
 
 test.run();
