@@ -12,11 +12,13 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
+import { machineVersions } from '../../../src/state/versions.ts';
 import { newSecretText } from '../../../src/transport/network/network-secret.ts';
 import { connectEtcd } from '../../bench/peers/etcd-client.ts';
 import { connectZooKeeper } from '../../bench/peers/zookeeper-client.ts';
 import { testWith } from '../../requirements.ts';
 import { unpack } from '../../samples/format-samples.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { buildOlderVersion, history, isSameBuild } from '../../support/process/older-version.ts';
 import {
   type LogLine,
@@ -164,25 +166,18 @@ test('a cluster of the older version is upgraded under load, and loses nothing',
   }
 });
 
-test('an older server that joins a new cluster computes its state', async () => {
+test('an older server cannot join a cluster that uses a newer state machine', async () => {
   const servers = new Servers(flags);
   try {
     const young = await servers.add('young');
-    const client = await servers.client({ only: young });
-    // From version 2 on, a group holds its records. At version 1 the trim would succeed.
-    await runJob(client, 'jobs');
-    const { seq } = await client.append('open', { stream: 'jobs' });
-    const trimmed = client.trim(seq + 1, { stream: 'jobs' });
-    assert.is(await trimmed.then(String, ({ code }) => code), 'CONFLICT');
-    const joiner = await servers.add('joiner', { program });
-    await joiner.says('ready to serve client requests');
-    const load = new Load(client);
-    await load.goesOn();
-    // Only servers of one version compare their states. The store is that of the older version.
-    assert.is(await joiner.stop(), 0);
-    await servers.start(joiner);
-    await untilAlike(servers, client);
-    await load.end();
+    const isRaised = async () =>
+      (await statusAt(young.address)).machine?.version === machineVersions.newest;
+    await eventually('the newest version', isRaised);
+    const joiner = await servers.place('joiner');
+    await servers.start(joiner, { program });
+    const advice = /of the state machine, but this server has only \d+: upgrade it/;
+    await eventually('the refusal', () => advice.test(JSON.stringify(joiner.lines)));
+    assert.is((await statusAt(young.address)).members.length, 1);
   } finally {
     await servers.stopAll();
   }
