@@ -16,6 +16,8 @@ VOLUME /data
 ENV QUORATE_DATA=/data QUORATE_LISTEN=[::]:5555 QUORATE_METRICS_LISTEN=127.0.0.1:9464
 # A secret that the server makes must outlast the container.
 ENV XDG_CONFIG_HOME=/data/.config
+# A forwarded port can make any client look like an account of the container.
+ENV QUORATE_LOCAL_ACCOUNTS=none
 EXPOSE 5555
 HEALTHCHECK --start-period=1m \
   CMD ["node", "-e", "fetch('http://127.0.0.1:9464/livez').then(r=>process.exit(r.ok?0:1))"]

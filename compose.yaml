@@ -13,8 +13,6 @@ x-server: &server
     QUORATE_EXPECT: 5
     QUORATE_PEERS: server1,server2,server3,server4,server5
     QUORATE_SECRET_FILE: /secret/secret.key
-    # Rootless Podman connects to a published port as the root of the container, for any client.
-    QUORATE_LOCAL_ACCOUNTS: none
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:9464/ready').then(r=>process.exit(r.ok?0:1))"]
     start_period: 1m

@@ -63,12 +63,12 @@ export const permissionMutants: readonly Mutant[] = [
     why: 'when authentication is turned off, open connections get around the secret',
   },
   {
-    name: 'auth-login-ignored-while-off',
-    file: 'src/api/auth/authorizer.ts',
-    from: '(this.#hasCredentials || isUser) &&',
-    to: 'isUser &&',
-    killer: { file: 'integration/access/logins.long.test.ts', test: 'a wrong password fails' },
-    why: 'before authentication is on, a token or a wrong password gives all rights',
+    name: 'unannounced-server-joins',
+    file: 'src/cluster/operator/control.ts',
+    from: 'isKnown ? null : validateNewcomer(addresses)',
+    to: 'null',
+    killer: { file: 'unit/cluster/operator/control.test.ts', test: 'a newcomer is checked' },
+    why: 'any machine joins an open cluster, and gets around all logins',
   },
   {
     name: 'auth-cleartext-accepted',
@@ -197,7 +197,7 @@ export const permissionMutants: readonly Mutant[] = [
   {
     name: 'status-for-strangers',
     file: 'src/api/metrics/http-front.ts',
-    from: 'resolve(!isAdmitted)',
+    from: 'resolve(!isOpen && (!isAdmitted || isForwarded(headers)))',
     to: 'resolve(false)',
     killer: {
       file: 'integration/access/strangers.long.test.ts',

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { hashSync } from 'bcryptjs';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.ts';
 import { quorate } from '../support/process/commands.ts';
@@ -56,12 +57,17 @@ export async function writeItems(build: Build, address: string, place: string): 
   await build.withClient(address, async (client) => {
     await writeKeys(client, `items/${place}`);
     await writeStream(client, place);
+    // The command `user add` would turn authentication on.
+    const value = { user: place, hash: hashSync(password, 4) };
+    await client.changeAuth(
+      { $case: 'addUser', value },
+      { timeoutMillis: 60_000, signal: undefined },
+    );
   });
-  const run = (...words: string[]) => build.run([...words, '-t', address], password);
+  const run = (...words: string[]) => build.run([...words, '-t', address]);
   await run('zk', 'set', `/${place}/node`, textOf(5000));
   await run('role', 'add', place);
   await run('role', 'grant', place, 'read', `items/${place}/`, '--prefix');
-  await run('user', 'add', place, '--password-file', '-');
   await run('user', 'grant', place, place);
 }
 

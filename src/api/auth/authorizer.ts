@@ -1,8 +1,8 @@
 /**
  * Decides who makes a request, and whether they may. Every protocol with logins asks here. Reads
  * are checked against what this server has applied. Writes go through a session of their caller, so
- * the state machine checks them again when it applies them. While authentication is off, it does
- * not. A cluster with a secret still checks logins then, but only here.
+ * the state machine checks them again when it applies them. While authentication is off, users and
+ * logins have no effect.
  *
  * Invariants: no data is read before this server has been up to date once, because authentication
  * may have been turned on while the server was down. Nothing is allowed by permissions that the
@@ -10,16 +10,13 @@
  * Source: docs/adr/0028.
  */
 
-import { joinBytes } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { StoreClosedError } from '../../base/store.ts';
-import { utf8Bytes } from '../../base/text/utf8.ts';
 import type { ClientPath } from '../../proto/client/client-path.ts';
 import type { OperatorMethod, OperatorRequest } from '../../proto/client/operator-methods.ts';
 import type { OperatorAnswer, ReplicaApi } from '../../replica/api.ts';
 import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.ts';
-import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.ts';
 import type { LocalState } from '../common/local-state.ts';
 import type { ServerSession } from '../common/server-session.ts';
 import type { Audit } from './audit.ts';
@@ -37,7 +34,9 @@ const invalidToken: ErrorInfo = {
 
 const noUsers: ErrorInfo = {
   code: 'PERMISSION_DENIED',
-  message: 'this client must log in, or use the secret of this cluster or a client certificate',
+  message:
+    'this client must log in, or use the secret of this cluster or a client certificate; the ' +
+    'account of a proxy does not count for its clients',
 };
 
 /** The error for requests to a restarted server that does not know the current permissions yet. */
@@ -144,7 +143,7 @@ export class Authorizer {
 
   /** Whether authentication is on, as far as this server knows. */
   get hasUsers(): boolean {
-    return this.replica.auth?.state.tokenKey != null;
+    return this.logins.key !== null;
   }
 
   /** Whether the applied permissions are the newest that this server has ever had. Such permissions
@@ -153,16 +152,10 @@ export class Authorizer {
     return this.local.hasCaughtUp || !this.replica.isAuthPending();
   }
 
-  /** Whether a login is checked: authentication is on, or the cluster has a secret. */
-  get checksLogins(): boolean {
-    return this.logins.keys.length > 0;
-  }
-
-  /** Whether there is a user who can log in, or may be for all that this server knows. If so,
+  /** Whether authentication is on, or may be for all that this server knows. If so,
    * clients that need a login may connect. Each of their requests is still checked. */
   get mayHaveUsers(): boolean {
-    const isAnyoneKnown = this.checksLogins && this.replica.auth?.state.users.size !== 0;
-    return isAnyoneKnown || !this.knowsPermissions;
+    return this.hasUsers || !this.knowsPermissions;
   }
 
   /** The session in which this server makes the writes of a user. Do not keep the result: idle
@@ -184,15 +177,10 @@ export class Authorizer {
    * @param session @default the session of the request's user */
   writerOf(principal: Principal, session = this.sessionOf(principal.caller)): Writer {
     const { audit } = this;
+    if (audit === undefined) return session;
     return {
-      execute: (command, answer) => {
-        const audited = audit?.command(principal, command, answer) ?? answer;
-        // The rule of a method may ask for less than its command needs, and leave the rest to the
-        // state machine.
-        const error = principal.isCheckedOnlyHere ? principal.denial(() => needOf(command)) : null;
-        if (error === null) session.execute(principal.ownCommand(command), audited);
-        else audited({ ok: false, error });
-      },
+      execute: (command, answer) =>
+        session.execute(command, audit.command(principal, command, answer) ?? answer),
     };
   }
 
@@ -264,10 +252,7 @@ function isAllowedLocally(request: Admission): boolean {
   const { principal, data, need } = request;
   if (principal.isRoot) return true;
   if (data === 'none') return principal.denial(need) === null;
-  const mayWriteUnchecked = data === 'current' && principal.isCheckedOnlyHere;
-  return (
-    !(request.mustCatchUp || mayWriteUnchecked || principal.isCutOff) && principal.mayBegin(need)
-  );
+  return !(request.mustCatchUp || principal.isCutOff) && principal.mayBegin(need);
 }
 
 /** The identity and the permissions behind one request or connection. A token is verified only
@@ -287,8 +272,6 @@ export class Principal {
   /** The signing key with which the token was last verified; null: it is not valid, or was not
    * verified yet. */
   #tokenKey: Uint8Array | null = null;
-  /** True if the client has sent a token or a password, right or wrong. */
-  #hasCredentials: boolean;
 
   constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
     this.protocol = client.isConsole ? 'console' : protocol;
@@ -296,7 +279,6 @@ export class Principal {
     this.#authorizer = authorizer;
     this.#client = client;
     this.#token = token?.startsWith('Bearer ') ? token.slice('Bearer '.length) : token;
-    this.#hasCredentials = Boolean(token);
   }
 
   /** The IP address of the client. */
@@ -322,24 +304,9 @@ export class Principal {
     return this.denial(() => []) === null;
   }
 
-  /**
-   * Whether the client has logged in although authentication is off, in a cluster with a secret.
-   * The state machine does not check its writes, so the server must catch up before its own check.
-   *
-   * A name from a certificate or from SASL is such a login only if it is a user's. `root` is left
-   * out, or adding that user would lock the operator out before it has its role.
-   */
-  get isCheckedOnlyHere(): boolean {
-    const authorizer = this.#authorizer;
-    if (this.isRoot || authorizer.hasUsers) return false;
-    const { name } = this.caller;
-    const isUser = name !== root && authorizer.replica.auth?.state.users.get(name) !== undefined;
-    return (this.#hasCredentials || isUser) && authorizer.checksLogins;
-  }
-
   /** Whether the client is limited to the permissions of a user. */
   get isChecked(): boolean {
-    return (this.#authorizer.hasUsers && !this.isRoot) || this.isCheckedOnlyHere;
+    return this.#authorizer.hasUsers && !this.isRoot;
   }
 
   /** Whether the client may get no data now, because its user may have lost permissions while this
@@ -349,27 +316,13 @@ export class Principal {
     return this.#validateToken() !== null || this.caller.name !== root;
   }
 
-  /** Gives a command an idempotency key of the user's own, where the state machine does not keep
-   * the keys of users apart. Otherwise a user could get the stored reply of another. */
-  ownCommand(command: UntaggedCommand): UntaggedCommand {
-    if (command.op !== 'writeOnce' || !this.isCheckedOnlyHere) return command;
-    const owner = utf8Bytes(JSON.stringify(this.caller.name));
-    return { ...command, key: joinBytes([owner, command.key]) };
-  }
-
-  /** Records a login that cannot succeed, without counting it as a wrong password. */
-  failLogin(): void {
-    this.#hasCredentials = true;
-  }
-
-  /** Checks a password, for protocols without tokens. No effect unless `Authorizer.checksLogins`.
+  /** Checks a password, for protocols without tokens. No effect while authentication is off.
    * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if the password was not checked */
   logIn(name: string, password: string, answer: (error: ErrorInfo | null) => void): void {
-    const { replica, logins, checksLogins } = this.#authorizer;
+    const { replica, logins, hasUsers } = this.#authorizer;
     // ZooKeeper's clients get this far without TLS only if the operator has set `zookeeper-open`.
     const exposure = this.protocol === 'zookeeper' ? null : this.exposure;
-    this.#hasCredentials = true;
-    if (exposure !== null || !checksLogins) return answer(exposure);
+    if (exposure !== null || !hasUsers) return answer(exposure);
     // The index is read before the slow check. If the password changes meanwhile, the login has the
     // old index, and so is not valid.
     const { hash, passwordIndex = 0 } = replica.auth?.state.users.get(name) ?? {};
@@ -384,9 +337,9 @@ export class Principal {
    * @param isRight the result of that check
    * @returns false: the password was wrong, or too many passwords were wrong before */
   claim(name: string, isRight: boolean): boolean {
-    const { logins, checksLogins } = this.#authorizer;
+    const { logins, hasUsers } = this.#authorizer;
     const attempt = { name, host: this.host };
-    const counts = checksLogins ? logins.options.count(attempt, isRight) : isRight;
+    const counts = hasUsers ? logins.options.count(attempt, isRight) : isRight;
     if (counts) this.#authenticated = { name, passwordIndex: 0 };
     return counts;
   }
@@ -403,7 +356,7 @@ export class Principal {
     const { caller } = this;
     this.need = need(caller);
     try {
-      return auth.denialOfLogin(caller, this.need);
+      return auth.denial(caller, this.need);
     } catch (error) {
       // The check of a lease reads its keys from the store, which is closed while a snapshot is
       // installed.

@@ -1,7 +1,6 @@
 /**
  * Exchanges passwords for tokens, and finds the callers of tokens. A token is signed with a key in
- * the replicated state, or while authentication is off with a key derived from the cluster's
- * secret. So every server accepts it, and logins stay out of the log.
+ * the replicated state. So every server accepts it, and logins stay out of the log.
  *
  * A server goes on accepting a token as long as it is used there, as etcd does by default. Many
  * clients log in only once.
@@ -15,6 +14,7 @@ import type { ErrorInfo } from '../../base/errors.ts';
 import type { ClientPath } from '../../proto/client/client-path.ts';
 import type { Outcome, ReplicaApi } from '../../replica/api.ts';
 import type { Caller } from '../../state/commands/auth-commands.ts';
+import { compareBytes } from '../../state/commands/byte-order.ts';
 import type { LocalState } from '../common/local-state.ts';
 
 /** The most tokens whose last use a server remembers. A forgotten token is only accepted until the
@@ -28,8 +28,6 @@ export const inCleartext: ErrorInfo = {
     'this server takes passwords and tokens from other machines only over TLS: start it with ' +
     '--tls, or on a network that you trust with --cleartext-passwords',
 };
-
-const noKeys: readonly Uint8Array[] = [];
 
 /** The signed contents of a login token. */
 export interface Claims {
@@ -57,9 +55,6 @@ export interface LoginOptions {
   readonly tokenTtlMillis: number;
   /** True if passwords and tokens are accepted from other machines without TLS. */
   readonly cleartextPasswords: boolean;
-  /** The keys for tokens that are derived from the keys of the cluster's secret, in their order.
-   * Empty if the cluster has no secret. */
-  secretKeys(): readonly Uint8Array[];
   /** Makes a random key for signing tokens. */
   newKey(): Uint8Array;
   sign(claims: Claims, key: Uint8Array): string;
@@ -76,7 +71,7 @@ export interface LoginOptions {
   count(attempt: Omit<Attempt, 'password'>, isRight: boolean): boolean;
 }
 
-/** The result of a login: a token, or why there is none. Logins are not checked, the name or the
+/** The result of a login: a token, or why there is none. Authentication is off, the name or the
  * password is wrong, or the user has no password. */
 export type LoginResult =
   { readonly token: string } | { readonly error: 'off' | 'wrong' | 'noPassword' };
@@ -113,20 +108,16 @@ export class Logins {
     this.options = options;
   }
 
-  /** The keys that a valid token may have; the first signs new tokens. Empty if logins are not
-   * checked: authentication is off, and the cluster has no secret. */
-  get keys(): readonly Uint8Array[] {
-    const { auth } = this.#replica;
-    if (auth === null) return noKeys;
-    return auth.state.tokenKey === null ? this.options.secretKeys() : [auth.state.tokenKey];
+  /** The key that signs tokens; null: authentication is off. */
+  get key(): Uint8Array | null {
+    return this.#replica.auth?.state.tokenKey ?? null;
   }
 
-  /** Whether a key is among `keys`. The bytes are compared: after a snapshot is installed, the same
-   * key is another object. */
-  hasKey(key: Uint8Array): boolean {
-    const isSame = (other: Uint8Array): boolean =>
-      other === key || (other.length === key.length && other.every((byte, at) => byte === key[at]));
-    return this.keys.some(isSame);
+  /** Whether `key` is still this one. The bytes are compared: after a snapshot is installed, the
+   * same key is another object. */
+  hasKey(old: Uint8Array | null): boolean {
+    const { key } = this;
+    return key === old || (key !== null && old !== null && compareBytes(key, old) === 0);
   }
 
   /** Why a client may not send a password or a token on its connection; null: it may. */
@@ -156,8 +147,8 @@ export class Logins {
     const userNow = () => replica.auth?.state.users.get(attempt.name);
     this.#local.catchUp((error) => {
       if (error !== null) return answer({ ok: false, error });
-      const [key] = this.keys;
-      if (key === undefined) return done({ error: 'off' });
+      const { key } = this;
+      if (key === null) return done({ error: 'off' });
       const user = userNow();
       if (user?.hash === null) return done({ error: 'noPassword' });
       this.options.verify(attempt, user?.hash ?? '', (outcome) => {
@@ -188,28 +179,22 @@ export class Logins {
     const known = this.#known.get(token);
     this.#known.delete(token);
     const isInUse = known !== undefined && now - known.usedAt < this.options.tokenTtlMillis;
-    const verified = isInUse && this.hasKey(known.key) ? known : this.#readByAnyKey(token);
+    const verified = isInUse && this.hasKey(known.key) ? known : this.#read(token);
     if (verified === null) return null;
     this.#known.set(token, { caller: verified.caller, key: verified.key, usedAt: now });
     if (this.#known.size > knownMax) this.#known.delete(this.#known.keys().next().value ?? '');
     return verified;
   }
 
-  /** While the secret is being changed, servers sign with different keys. */
-  #readByAnyKey(token: string): VerifiedToken | null {
-    for (const key of this.keys) {
-      const caller = this.#read(token, key);
-      if (caller !== null) return { caller, key };
-    }
-    return null;
-  }
-
-  #read(token: string, key: Uint8Array): Caller | null {
+  #read(token: string): VerifiedToken | null {
     const { clusterId, appliedIndex, auth } = this.#replica;
+    const { key } = this;
+    if (key === null) return null;
     const claims = this.options.read(token, key);
     if (claims?.iss !== clusterId || claims.exp * 1000 <= this.#clock.wallMillis()) return null;
     const { username: name, index } = claims;
     const passwordIndex = auth?.state.users.get(name)?.passwordIndex ?? Number.POSITIVE_INFINITY;
-    return passwordIndex <= index && index <= appliedIndex ? { name, passwordIndex } : null;
+    const caller = { name, passwordIndex };
+    return passwordIndex <= index && index <= appliedIndex ? { caller, key } : null;
   }
 }

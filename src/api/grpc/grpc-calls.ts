@@ -11,6 +11,7 @@ import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import { queuedTooLong } from '../../base/errors.ts';
 import { clientWriteBytesMax, queueShareMax } from '../../base/limits.ts';
 import type { Begun, RequestMeter } from '../../base/metrics/meters.ts';
+import { senderOf } from '../../proto/client/client-path.ts';
 import {
   errorName,
   type GrpcError,
@@ -202,7 +203,7 @@ class GrpcCall implements Call<never>, StreamListener {
 
   constructor(stream: Http2Stream, calls: GrpcCalls, response: MessageType) {
     const { token, authorization } = stream.headers;
-    this.client = calls.client;
+    this.client = senderOf(calls.client, stream.headers);
     this.account = calls.account;
     this.token = token ?? authorization;
     this.#room = new ReplyRoom(calls.account, (error) => this.fail(error));

@@ -19,7 +19,7 @@ import { type ErrorInfo, invalidInput } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Meters } from '../../base/metrics/meters.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
-import type { ClientPath } from '../../proto/client/client-path.ts';
+import { type ClientPath, isForwarded } from '../../proto/client/client-path.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
 import { action, toRead } from '../../state/commands/auth-commands.ts';
 import { listenAt } from '../../transport/network/listen.ts';
@@ -79,7 +79,10 @@ export interface HttpFrontDeps extends HostRules {
   /** Addresses that do not use `tls`. @default none */
   readonly plainAddresses?: readonly string[];
   /** Finds out whether a client is served without credentials. */
-  readonly admission: (socket: Socket, answer: (isAdmitted: boolean) => void) => void;
+  readonly admission: (
+    socket: Socket,
+    answer: (isAdmitted: boolean, isOpen?: boolean) => void,
+  ) => void;
   /** Whether a socket leads to a program of this machine. */
   readonly staysOnThisHost: (socket: Socket) => boolean;
   readonly clock: Clock;
@@ -221,10 +224,12 @@ export class HttpFront implements Front {
     return authorizer.decide(principal, path, failure ?? principal.denial(() => toMonitor));
   }
 
-  #isStranger(socket: Socket, { isCertified }: Client): Promise<boolean> {
+  #isStranger({ socket, headers }: IncomingMessage, { isCertified }: Client): Promise<boolean> {
     return new Promise((resolve) => {
-      if (isCertified) resolve(false);
-      else this.#deps.admission(socket, (isAdmitted) => resolve(!isAdmitted));
+      if (isCertified) return resolve(false);
+      this.#deps.admission(socket, (isAdmitted, isOpen) => {
+        resolve(!isOpen && (!isAdmitted || isForwarded(headers)));
+      });
     });
   }
 
@@ -238,7 +243,7 @@ export class HttpFront implements Front {
     const [path = '', query] = url.split('?');
     if (path === '/status' || path === '/metrics') {
       const needsLogin =
-        client.needsLogin || (path === '/status' && (await this.#isStranger(requester, client)));
+        client.needsLogin || (path === '/status' && (await this.#isStranger(request, client)));
       const denial = await this.#denial(path, {
         client: { ...client, needsLogin },
         token: headers.authorization,

@@ -69,13 +69,6 @@ export class ZooKeeperAccess {
     return this.principal.isLoggedIn;
   }
 
-  /** Whether the client had a user, or needs one, and can no longer be served as that user. While
-   * authentication is on, the state machine decides that (`ZnodeView.isRevoked`). */
-  get hasLostLogin(): boolean {
-    const isWaiting = this.caller === undefined && this.#authorizer.mayHaveUsers;
-    return !isWaiting && !this.isLoggedIn;
-  }
-
   /** The index of the first operation of a write that the user may not do; −1 if the write may be
    * proposed. */
   firstDenied(request: ZnodeRequest): number {
@@ -89,15 +82,14 @@ export class ZooKeeperAccess {
    * the user's permissions may have changed in entries that are not applied here yet. */
   mustCatchUp(request: Read | Write): boolean {
     if (request.kind !== 'write') return request.kind !== 'known' && this.principal.isCutOff;
-    const isUnchecked = this.principal.isCheckedOnlyHere && isForNodes(request.request);
-    return isUnchecked || this.firstDenied(request.request) >= 0;
+    return this.firstDenied(request.request) >= 0;
   }
 
   /** Applies the rate limit for session writes of clients without a login
    * (`UserLimits.sessionDelay`).
    * @returns how long the write must wait, milliseconds; null if the wait would be too long */
   sessionDelay(bytes: number): number | null {
-    const isLimited = this.#authorizer.checksLogins && !this.isLoggedIn;
+    const isLimited = this.#authorizer.hasUsers && !this.isLoggedIn;
     return isLimited ? this.#authorizer.limits.sessionDelay(this.principal.host ?? '', bytes) : 0;
   }
 
@@ -146,8 +138,7 @@ export class ZooKeeperAccess {
    */
   logIn(proof: Proof, done: (error: ErrorInfo | null) => void): boolean {
     const authorizer = this.#authorizer;
-    if (!authorizer.checksLogins || proof.kind !== 'auth' || proof.scheme !== 'digest')
-      return false;
+    if (!authorizer.hasUsers || proof.kind !== 'auth' || proof.scheme !== 'digest') return false;
     const [, name, password = ''] =
       /^([^:]*):(.*)$/s.exec(decodeUtf8(proof.bytes ?? new Uint8Array(0)) ?? '') ?? [];
     if (name === undefined) return false;
@@ -155,7 +146,6 @@ export class ZooKeeperAccess {
       // A name that belongs to no user is only an identity for ACLs. If the user has no password,
       // the login fails, but must not count towards the limit of wrong passwords.
       const user = authorizer.replica.auth?.state.users.get(name);
-      if (user !== undefined && !user.hash) this.principal.failLogin();
       if (!user?.hash) return done(null);
       this.principal.logIn(name, password, (error) => {
         done(error?.code === 'UNAUTHENTICATED' ? null : error);

@@ -105,7 +105,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
         // When authentication is turned on, no connection has had its password checked. Closing
         // makes clients send their passwords again on a new connection.
         if (authorizer.hasUsers && !hadUsers) one.close('it must log in');
-        else if (!authorizer.hasUsers && one.access.hasLostLogin) one.close('its login has ended');
+        else if (!authorizer.mayHaveUsers && !one.access.isLoggedIn)
+          one.close('its login has ended');
         else if (znodes.isRevoked(one.session)) one.close('its user has lost its permissions');
       }
       hadUsers = authorizer.hasUsers;

@@ -72,11 +72,13 @@ async function askedServer({ options, connect, limits }: CommandContext) {
 const remove = command({
   description: 'remove a member from the cluster',
   parameters: { ...memberName, '--force': kind.flag('even if fewer than three voters are left') },
+  notes: 'It locks nobody out: the machine still has the secret, and can join again.',
   examples: ['members remove server3', 'members remove server3 --force'],
   async run({ name, force }, { connect, limits, report }) {
     const client = await connect();
     const message = await client.removeMember(name, { force, ...limits(changeMillisDefault) });
-    report({ removed: name, message }, printable(message));
+    const caveat = 'this locks nobody out: if its machine was stolen, change the secret';
+    report({ removed: name, message }, `${printable(message)}\n${caveat}`);
   },
 });
 

@@ -83,6 +83,8 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
   // Where accounts cannot be told apart, a secret would keep the browser and etcdctl out too.
   const servesAll = isOwnAccountHidden() || !(await tellsOwners());
   const { QUORATE_LOCAL_ACCOUNTS: accounts, QUORATE_SECRET_FILE: secretFile } = process.env;
+  // The image admits no account. Without a secret, the servers would then not admit each other.
+  if (accounts === 'none' && !secretFile) delete process.env['QUORATE_LOCAL_ACCOUNTS'];
   if (servesAll && !accounts && !secretFile) {
     process.env['QUORATE_LOCAL_ACCOUNTS'] = 'all';
     print('this system does not tell accounts apart, so all of them can use this cluster');

@@ -19,15 +19,17 @@ import {
 } from '../../state/commands/permission-names.ts';
 import { kind, readSize } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
-import { type CommandContext, print, printJson } from '../common/context.ts';
+import { type CommandContext, print, printJson, warn } from '../common/context.ts';
 import { UsageError } from '../common/error-text.ts';
 import { kindOf, oneOf, type Values } from '../common/parameters.ts';
 import { fileBytes } from '../text/input.ts';
 import { keyOf, shownKey } from '../text/notation.ts';
 import { table } from '../text/table.ts';
+import { administer, keepRootPassword } from './root-password.ts';
 
 type Change = Parameters<Client['changeAuth']>[0];
 type Report = Awaited<ReturnType<Client['auth']>>;
+type Keep = (password: string) => void;
 type Permission = Report['roles'][number]['permissions'][number];
 
 const size = kindOf((text) => readSize(text, 0));
@@ -42,6 +44,7 @@ const passwordOption = {
     conflicts: ['certificateOnly'],
   }),
 };
+const isOff = 'authentication is off, so users limit nobody: run "quorate auth enable"';
 const forAll = 'for all names use --all';
 const nameParameters = {
   '[name]': kind.text('a key or another name, or with --prefix its beginning'),
@@ -54,28 +57,39 @@ const user = command({
   description: 'add and change the users of all protocols',
   subcommands: {
     add: command({
-      description: 'add a user, and print a new password',
+      description: 'add a user, print a new password, and turn authentication on',
       parameters: {
         ...userName,
         ...passwordOption,
         '--certificate-only': kind.flag('it has no password, and needs a client certificate'),
       },
       examples: ['user add ann', 'user add app --certificate-only'],
-      run: ({ name, certificateOnly, passwordFile }, context) =>
-        certificateOnly
-          ? change(context, { $case: 'addUser', value: { user: name } })
-          : withPassword(context, 'addUser', name, passwordFile),
+      notes: 'The user root leaves authentication as it is. Add it first to choose its password.',
+      async run({ name, certificateOnly, passwordFile: file }, context) {
+        const { isEnabled } = await authReport(context);
+        if (certificateOnly) await send(context, { $case: 'addUser', value: { user: name } });
+        else await withPassword(context, 'addUser', name, { file });
+        if (isEnabled) return;
+        if (name === 'root') return warn(isOff);
+        const client = await context.connect();
+        await enable(context, (password) => {
+          const kept = keepRootPassword(client, password);
+          warn(`the password of the new user root is ${kept ? `in ${kept}` : password}`);
+        });
+        warn('authentication is on now: clients without the secret must log in');
+      },
     }),
     password: command({
       description: 'replace the password, and end all logins',
       parameters: { ...userName, ...passwordOption },
       examples: ['user password ann'],
       async run({ name, passwordFile }, context) {
-        const { users } = await authReport(context);
+        const { users, isEnabled } = await authReport(context);
         if (users.some((each) => each.name === name && !each.hasPassword)) {
           throw new CommandError('this user has only a certificate: delete it, and add it again');
         }
-        await withPassword(context, 'setPassword', name, passwordFile);
+        await withPassword(context, 'setPassword', name, { file: passwordFile });
+        if (!isEnabled) warn(isOff);
       },
     }),
     grant: command({
@@ -194,6 +208,11 @@ const auth = command({
       examples: ['auth disable'],
       run: (_given, context) => change(context, { $case: 'disable', value: {} }),
     }),
+    'new-key': command({
+      description: 'replace the key that signs tokens, so that all clients log in again',
+      examples: ['auth new-key'],
+      run: (_given, context) => change(context, { $case: 'newKey', value: {} }),
+    }),
     status: command({
       description: 'show whether authentication is on',
       examples: ['auth status'],
@@ -207,14 +226,20 @@ const auth = command({
 
 export const userCommands = { user, role, auth };
 
-async function change({ connect, limits }: CommandContext, change: Change): Promise<void> {
-  const client = await connect();
-  await client.changeAuth(change, limits());
+/** Makes a change, and warns if it has no effect on clients. */
+async function change(context: CommandContext, change: Change): Promise<void> {
+  // The change may take the right to ask from this client.
+  const { isEnabled, users } = await authReport(context);
+  await send(context, change);
+  if (!isEnabled && users.length > 0 && change?.$case !== 'disable') warn(isOff);
 }
 
-async function authReport({ connect, limits }: CommandContext): Promise<Report> {
-  const client = await connect();
-  return client.auth(limits());
+function send(context: CommandContext, change: Change): Promise<void> {
+  return administer(context, (client) => client.changeAuth(change, context.limits()));
+}
+
+function authReport(context: CommandContext): Promise<Report> {
+  return administer(context, (client) => client.auth(context.limits()));
 }
 
 /** @throws UsageError unless there is either a name or `--all` */
@@ -226,13 +251,13 @@ function namesOf({ name, on, prefix = false, all = false }: Values<typeof namePa
 
 /**
  * Adds a user or changes its password. The password is read from `file`; without a file, a random
- * one is generated and printed.
+ * one is generated, and printed or given to `keep`.
  */
 async function withPassword(
   context: CommandContext,
   $case: 'addUser' | 'setPassword',
   user: string,
-  file?: string,
+  { file, keep }: { readonly file?: string | undefined; readonly keep?: Keep | undefined },
 ): Promise<void> {
   const { randomBytes } = await import('node:crypto');
   const { BcryptThread, bcryptCostDefault } = await import('../../server/auth/bcrypt-thread.ts');
@@ -244,12 +269,11 @@ async function withPassword(
     });
   });
   const show = (when: string): void => {
-    if (file !== undefined) return;
+    if (file !== undefined || keep) return keep?.(password);
     context.report({ user, password }, `password of ${printable(user)}, ${when}: ${password}`);
   };
-  const client = await context.connect();
   try {
-    await client.changeAuth({ $case, value: { user, hash } }, context.limits());
+    await send(context, { $case, value: { user, hash } });
   } catch (error) {
     // If users change their own password and the answer is lost, the repeated request fails to log
     // in with the old password. So UNAUTHENTICATED does not prove that nothing was changed.
@@ -267,18 +291,22 @@ async function read(context: CommandContext, file: string): Promise<string> {
   throw new UsageError(`a password has 1 to ${passwordBytesMax} bytes of UTF-8`);
 }
 
-async function enable(context: CommandContext): Promise<void> {
-  const { users } = await authReport(context);
-  if (!users.some(({ name }) => name === 'root')) {
-    await withPassword(context, 'addUser', 'root');
+/** Turns authentication on. @param keep gets the password if root is added. @default prints it */
+async function enable(context: CommandContext, keep?: Keep): Promise<void> {
+  const hasRoot = async () => (await authReport(context)).users.some(({ name }) => name === 'root');
+  if (!(await hasRoot())) {
+    await withPassword(context, 'addUser', 'root', { keep }).catch(async (error) => {
+      // Another command may have added root meanwhile.
+      if (!hasCode(error, 'BAD_REQUEST') || !(await hasRoot())) throw error;
+    });
   }
-  await change(context, { $case: 'grantRole', value: { user: 'root', role: 'root' } });
-  await change(context, { $case: 'enable', value: {} });
+  await send(context, { $case: 'grantRole', value: { user: 'root', role: 'root' } });
+  await send(context, { $case: 'enable', value: {} });
   const { address } = await context.connect();
   const { greetAll } = await import('../../transport/network/greeting.ts');
   const [server] = await greetAll(address === null ? [] : [address], nodeClock);
   if (server?.greeting.isOpen !== true) return;
-  process.stderr.write('without a secret, anyone can join the cluster: see quorate secret new\n');
+  warn('without a secret, others can pose as servers of the cluster: see quorate secret new');
 }
 
 async function listUsers(context: CommandContext): Promise<void> {

@@ -273,6 +273,7 @@ export class ConsoleFront implements Front {
     const [error, code] = [principal.denial(() => 'root'), 'UNAUTHENTICATED' as const];
     if (principal.isRoot || error?.code === 'NO_LEADER') return error;
     if (this.#deps.hasSecret && !hasUsers) return { code, message: 'link' };
+    if (!hasUsers) return error;
     if (error !== null && principal.exposure !== null) return { code, message: 'tls' };
     return error && { code, message: error.code === 'PERMISSION_DENIED' ? 'root' : 'login' };
   }

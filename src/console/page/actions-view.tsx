@@ -149,7 +149,7 @@ function Removal(opened: MemberProps): VNode {
     <Confirm title={`${verb} ${name}?`} verb={verb} isDangerous run={run}>
       <p>
         {name} leaves the cluster for good. If it runs, it stops. It can only come back with an
-        empty data directory.
+        empty data directory. This locks nobody out: if its machine was stolen, change the secret.
       </p>
       {memberId === status.self.memberId && (
         <p>This page comes from that server, so it will lose its connection.</p>

@@ -25,6 +25,8 @@ export interface ClientPath {
   /** True if the client has no trusted certificate, and is on a machine or in an account that the
    * server does not admit without credentials. */
   readonly isStranger?: boolean;
+  /** True if the client is no stranger only because of its account on the server's machine. */
+  readonly isTrustedByAccount?: boolean;
   /** Why the client is not served, and what to do about it. All its requests get only this message.
    * @default the client is served */
   readonly rejection?: string | undefined;
@@ -46,6 +48,22 @@ export interface ClientPath {
   readonly isRedirected?: true;
   /** Counts the client's requests for `quorate top`. @default they are not counted */
   readonly meter?: ClientMeter | undefined;
+}
+
+/** The headers by which proxies say that they ask for somebody else: those of RFC 7239 and RFC
+ * 9110, and the customary ones. */
+const proxyHeader = /^(?:forwarded|via|x-forwarded-.+|.+-(?:real|client|connecting)-ip)$/;
+
+/** Whether an HTTP request says that a proxy has passed it on. */
+export function isForwarded(headers: object): boolean {
+  return Object.keys(headers).some((name) => proxyHeader.test(name));
+}
+
+/** The client of one HTTP request on a connection. The account of a proxy says nothing about the
+ * proxy's clients, so a forwarded request comes from a stranger. */
+export function senderOf(client: ClientPath, headers: object): ClientPath {
+  if (!client.isTrustedByAccount || !isForwarded(headers)) return client;
+  return { ...client, needsLogin: true, isStranger: true };
 }
 
 /** How a client of ZooKeeper's protocol is connected. */

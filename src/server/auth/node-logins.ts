@@ -4,7 +4,7 @@
  * RFC 7519.
  */
 
-import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Claims, LoginOptions } from '../../api/auth/logins.ts';
 import { tokenKeyBytes } from '../../base/limits.ts';
 import type { ServerConfig } from '../settings/config.ts';
@@ -16,7 +16,7 @@ const header = encoded({ alg: 'HS256', typ: 'JWT' });
 /** Returns the cryptography of logins: bcrypt for passwords, signed JSON Web Tokens. */
 export function nodeLogins(
   config: Pick<ServerConfig, 'tokenTtl' | 'bcryptCost'> &
-    Partial<Pick<ServerConfig, 'secret' | 'cleartextPasswords'>>,
+    Partial<Pick<ServerConfig, 'cleartextPasswords'>>,
   { clock, log }: Omit<PasswordsDeps, 'thread'>,
 ): LoginOptions {
   const { tokenTtl, bcryptCost, cleartextPasswords = false } = config;
@@ -24,7 +24,6 @@ export function nodeLogins(
   return {
     tokenTtlMillis: tokenTtl,
     cleartextPasswords,
-    secretKeys: () => config.secret?.understood.map(tokenKeyOf) ?? [],
     newKey: () => randomBytes(tokenKeyBytes),
     sign: (claims, key) => signed(encoded(claims), key),
     read,
@@ -32,17 +31,6 @@ export function nodeLogins(
     verify: (attempt, hash, answer) => passwords.verify(attempt, hash, answer),
     count: (attempt, isRight) => passwords.count(attempt, isRight),
   };
-}
-
-/** The derived keys, by the keys of the secret. Each request with a token asks for them. */
-const tokenKeys = new WeakMap<Uint8Array, Uint8Array>();
-
-function tokenKeyOf(secretKey: Uint8Array): Uint8Array {
-  const key =
-    tokenKeys.get(secretKey) ??
-    new Uint8Array(hkdfSync('sha256', secretKey, '', 'quorate login tokens', tokenKeyBytes));
-  tokenKeys.set(secretKey, key);
-  return key;
 }
 
 function encoded(value: object): string {

@@ -99,6 +99,9 @@ export class AuthDraft implements AuthState {
       case 'enable':
         this.tokenKey ??= new Uint8Array(change.tokenKey);
         return this.rootError;
+      case 'newKey':
+        this.tokenKey &&= new Uint8Array(change.tokenKey);
+        return null;
       case 'disable':
         if (this.tokenKey === null) return null;
         this.tokenKey = null;

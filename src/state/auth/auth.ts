@@ -128,11 +128,8 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     return { kind: 'authChanged', error, index, term };
   }
 
-  denial(caller: Caller, need: Need): ErrorInfo | null {
-    return this.#state.tokenKey === null ? null : this.denialOfLogin(caller, need);
-  }
-
-  denialOfLogin({ name, passwordIndex }: Caller, need: Need): ErrorInfo | null {
+  denial({ name, passwordIndex }: Caller, need: Need): ErrorInfo | null {
+    if (this.#state.tokenKey === null) return null;
     if (name === '') return noLogin;
     const user = this.#state.users.get(name);
     if (passwordIndex !== 0 && passwordIndex !== user?.passwordIndex) return oldLogin;

@@ -186,9 +186,6 @@ export interface AuthView {
   /** Why a caller may not do something: UNAUTHENTICATED, LOGIN_EXPIRED or PERMISSION_DENIED. Null:
    * the caller may, or authentication is off. */
   denial(caller: Caller, need: Need): ErrorInfo | null;
-  /** Like `denial`, but checks the caller also while authentication is off. Only a server's own
-   * checks may use it: commands in the log must keep their meaning. */
-  denialOfLogin(caller: Caller, need: Need): ErrorInfo | null;
 }
 
 /** The byte format of the name of a user or a role. */
@@ -240,6 +237,8 @@ const changes = {
   revokePermission: { code: 11, body: record({ role: authName, range: record<NameRange>(range) }) },
   /** Sets some limits of a user. Limits that are not given stay as they are. */
   setLimits: { code: 12, body: record({ user: authName, limits: someLimits }) },
+  /** Replaces the key that signs tokens. No effect while authentication is off. */
+  newKey: { code: 13, body: record({ tokenKey }) },
 };
 
 /** A change of users or roles. */
@@ -262,6 +261,7 @@ export const authCommands = {
     // Otherwise an operator could not lock out the user who has filled the disk.
     weight: ({ change }: { change: AuthChange }) =>
       adding.includes(change.kind) ? 'adds' : 'frees',
+    since: ({ change }: { change: AuthChange }) => (change.kind === 'newKey' ? 3 : 1),
     body: record({ tag: sessionTag, change }),
   },
 } satisfies CommandTable;

@@ -178,8 +178,8 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
     return this.#parts.auth.state.tokenKey === null;
   }
 
-  /** While authentication is off, a server that has checked a login puts the user's name before
-   * the key (`Principal.ownCommand`). The key is stored as that user's, without the name. */
+  /** While authentication is off, a server of 0.2.0 puts the name of a login before the key, and
+   * its entries are applied again. The key is stored as that user's, without the name. */
   #usersKeyOf({ key: bytes, tag }: WriteOnce, caller: string | undefined): UsersKey {
     const key = byteText(bytes);
     const login = tag && this.#followsWriters ? this.#parts.sessions.callerOf(tag.session) : null;

@@ -85,8 +85,8 @@ const keyErrors = {
   wrong: 'the secret is wrong: the server has another one, or none (--secret-file)',
   missing:
     'the server needs its secret: run "quorate secret show" in an account that has it, and ' +
-    '"quorate secret add" here, or give --secret-file; a login replaces it only if the cluster ' +
-    'has users, and needs the CA file (--tls-ca) if the server uses TLS',
+    '"quorate secret add" here, or give --secret-file; a login replaces it only while ' +
+    'authentication is on, and needs the CA file (--tls-ca) if the server uses TLS',
 } as const;
 
 /** The error for a failed TLS handshake with a server: UNAUTHENTICATED if one side does not accept

@@ -10,17 +10,21 @@ import { isLoopbackHost } from '../../base/encoding/addresses.ts';
 import { isOnThisHost, isOwnHost, ownHostOf, plainHost } from '../network/socket-path.ts';
 
 /** Finds out whether the other end of a connection is served without credentials. It calls `answer`
- * once, perhaps at once. If it cannot find out, it destroys the socket first. */
-export type Admission = (socket: Socket, answer: (isAdmitted: boolean) => void) => void;
+ * once, perhaps at once. If it cannot find out, it destroys the socket first. `isOpen` is true if
+ * other machines would be admitted too, so that a proxy gives its clients nothing new. */
+export type Admission = (
+  socket: Socket,
+  answer: (isAdmitted: boolean, isOpen?: boolean) => void,
+) => void;
 
 /** The admission of an open server. */
-export const everybody: Admission = (_, answer) => answer(true);
+export const everybody: Admission = (_, answer) => answer(true, true);
 
 /** Admits no other machine.
  * @param accounts decides about the programs of this machine */
 export function thisMachine(accounts: Admission): Admission {
   return (socket, answer) => {
-    if (staysHere(socket)) accounts(socket, answer);
+    if (staysHere(socket)) accounts(socket, (isAdmitted) => answer(isAdmitted));
     else answer(false);
   };
 }
@@ -37,8 +41,9 @@ export async function admitsDialled(admission: Admission, socket: Socket): Promi
   return !isHere || new Promise((answer) => admission(socket, answer));
 }
 
-/** A program of this machine can also reach a loopback address from another of its addresses. */
-function staysHere(socket: Socket): boolean {
+/** Whether a program of this machine has connected. It can also reach a loopback address from
+ * another of the machine's addresses. */
+export function staysHere(socket: Socket): boolean {
   const remoteHost = plainHost(socket.remoteAddress ?? '');
   return isOnThisHost(socket, remoteHost) || isLoopbackHost(ownHostOf(socket) ?? '');
 }

@@ -23,7 +23,7 @@ import { listenAt } from '../network/listen.ts';
 import { listenError } from '../network/listen-error.ts';
 import type { NetworkSecret } from '../network/network-secret.ts';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.ts';
-import type { Admission } from './admission.ts';
+import { type Admission, staysHere } from './admission.ts';
 import { FairQueue } from './fair-queue.ts';
 import { Floods } from './floods.ts';
 import {
@@ -118,7 +118,7 @@ export class ClientAcceptor {
   readonly #open = new Set<Socket>();
   /** The connections that are served without credentials, by `endsOf`. A TLS socket has the same
    * ends as the socket below it. */
-  readonly #admitted = new Map<string, Socket>();
+  readonly #admitted = new Map<string, { readonly isOpen: boolean }>();
   readonly #floods: Floods;
   #isClosed = false;
   /** Sockets whose client has offered a key of the secret, not the publicly known key. */
@@ -312,14 +312,15 @@ export class ClientAcceptor {
     const isKeyed = protocol === 'tls' && this.#isKeyed(connection);
     const asksForSecret = protocol === 'libp2p' || (isKeyed && this.#hasKnownSecret);
     if (this.#deps.secret !== null && asksForSecret) return proceed();
-    this.#deps.admission(socket, (isAdmitted) => {
-      if (this.#isClosed || socket.destroyed) return void socket.destroy();
+    this.#deps.admission(socket, (isAdmitted, isOpen = false) => {
+      // A new server is about to make its secret, which a client of this machine may then find in
+      // its account. After a rejection the client would give up, but now it tries again.
+      const isEarly = isKeyed && !isAdmitted && this.#deps.secret !== null && staysHere(socket);
+      if (this.#isClosed || socket.destroyed || isEarly) return void socket.destroy();
       if (isAdmitted) {
-        this.#admitted.set(ends, socket);
-        socket.once(
-          'close',
-          () => this.#admitted.get(ends) === socket && this.#admitted.delete(ends),
-        );
+        const own = { isOpen };
+        this.#admitted.set(ends, own);
+        socket.once('close', () => this.#admitted.get(ends) === own && this.#admitted.delete(ends));
       }
       proceed();
     });
@@ -340,8 +341,9 @@ export class ClientAcceptor {
   #protectionOf(socket: Socket): Protection {
     const { secret, certificates = null } = this.#deps;
     const hasUsers = this.#deps.hasUsers?.() === true;
-    const isAdmitted = this.#admitted.has(endsOf(socket));
-    return { certificates, hasSecret: secret !== null, hasUsers, isAdmitted };
+    const admitted = this.#admitted.get(endsOf(socket));
+    const isAdmitted = admitted !== undefined;
+    return { certificates, hasSecret: secret !== null, hasUsers, isAdmitted, ...admitted };
   }
 
   /** Passes on the connection of another server. Without a secret, libp2p would accept anyone. */
@@ -405,7 +407,7 @@ export class ClientAcceptor {
     const isPrivate = path.usesTls || path.isOnThisHost;
     const needsLogin = error !== null && hasUsers && isPrivate && path.rejection === undefined;
     const isServed = error === null || needsLogin;
-    const cause = hasUsers ? '. There are users, or this server has not caught up yet' : '';
+    const cause = hasUsers ? '. Authentication is on, or this server has not caught up yet' : '';
     if (!isServed) unknownPeer(remoteAddressOf(socket), error + cause);
     if (isServed && zooKeeper !== undefined) {
       zooKeeper.accept(socket, zooKeeperPathOf(socket, { ...path, needsLogin }));

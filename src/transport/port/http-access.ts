@@ -70,10 +70,12 @@ export type HttpHandler = (socket: Socket, client: ClientPath) => void;
 export interface Protection {
   readonly certificates: Certificates | null;
   readonly hasSecret: boolean;
-  /** Whether there is a user who can log in, or may be. */
+  /** Whether authentication is on, or may be. */
   readonly hasUsers: boolean;
   /** Whether this client is served without credentials (admission.ts). */
   readonly isAdmitted: boolean;
+  /** Whether the clients of all machines are admitted. @default false */
+  readonly isOpen?: boolean;
 }
 
 /** Describes how a client is connected: from where, with which certificate, and whether it must log
@@ -102,6 +104,7 @@ export function clientPathOf(socket: Socket, protection: Protection): ClientPath
   return {
     ...path,
     isStranger: !isAdmitted && !isCertified,
+    isTrustedByAccount: isAdmitted && !isCertified && protection.isOpen !== true,
     rejection: isRevoked ? revoked : (error ?? undefined),
     mayOpenConsole: hasSecret && error === otherAccount,
   };

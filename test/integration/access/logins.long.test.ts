@@ -20,7 +20,6 @@ import { callHttp, openBatch } from '../../support/access/callers.ts';
 import { password, type Stage, secret, withStage } from '../../support/access/stage.ts';
 import { call } from '../../support/api/batch-line.ts';
 import { failureText, GrpcClient } from '../../support/api/grpc-client.ts';
-import { AuthClient } from '../../support/etcd/auth-client.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { text } from '../../support/state/fixtures.ts';
 import { digestOf } from '../../support/zookeeper/random-requests.ts';
@@ -70,8 +69,8 @@ test('the library logs in without the secret, and with it is only its user', () 
     await stage.renewPassword('ann');
     assert.is(await outcome(client.put('a', '2')), 'ok', 'it logs in again, with a new session');
     await stage.change({ kind: 'disable' });
-    const reads = [client.get('a'), client.get('b')];
-    assert.is(`${await Promise.all(reads.map(outcome))}`, 'ok,PERMISSION_DENIED', 'it stays ann');
+    const later = library(stage, { ...ann, timeoutMillis: 2000 });
+    assert.is(await outcome(later), 'UNAUTHENTICATED', 'a password lets nobody in any more');
   }));
 
 test('a watch and a follow end with their permission, and the others go on', () =>
@@ -253,64 +252,11 @@ test('a digest is a user only with its password, and ACLs still apply', () =>
     assert.is((await early.call({ op: 'sync' })).error, -4, 'it connects again, to log in');
   }));
 
-test('before authentication is on, a wrong password fails, and no login changes nothing', () =>
-  withStage({}, async (stage) => {
-    await stage.change({ kind: 'disable' });
-    await stage.addUser('ann', [may('keys', 'a'), may('znodes', '/a')]);
-    await stage.change({ kind: 'addUser', user: 'app', hash: null });
-    for (const user of ['ann', 'nobody']) {
-      for (const more of [{}, { secret }]) {
-        const client = library(stage, { user, password: 'wrong', ...more });
-        assert.is(await outcome(client), 'UNAUTHENTICATED');
-      }
-    }
-    using etcd = new AuthClient(stage.address);
-    const wrong = { name: 'ann', password: 'wrong' };
-    assert.match(await etcd.outcome('Auth/Authenticate', wrong), 'authentication failed');
-    assert.is(await etcd.outcome('KV/Put', { key: text('b') }), 'ok');
-    const metrics = `http://${stage.address}/metrics`;
-    assert.not(await callHttp(metrics, `Basic ${btoa('root:wrong')}`));
-    assert.ok(await callHttp(metrics, undefined));
-    const errors = async (...digests: string[]) => {
-      const client = await stage.zooKeeper(...digests);
-      const calls = ['/a', '/b'].flatMap((path) => [
-        client.call({ op: 'create', path, flags: 2 }),
-        client.call({ op: 'exists', path }),
-      ]);
-      return `${(await Promise.all(calls)).map(({ error }) => error)}`;
-    };
-    assert.is(await errors('nobody:x'), '0,-101,0,-101');
-    assert.is(await errors(`ann:${password}`, 'nobody:x'), '0,-101,-102,-102');
-    for (const digest of ['ann:wrong', 'app:x']) {
-      assert.is(await errors(digest), '-102,-102,-102,-102', digest);
-    }
-  }));
-
-test('before authentication is on, a user has its own idempotency keys, and can lose rights', () =>
-  withStage({}, async (stage) => {
-    await stage.change({ kind: 'disable' });
-    await stage.addUser('ann', [may('keys', 'a'), may('znodes', '/a')]);
-    await using client = await library(stage, { user: 'ann', password });
-    const once = { idempotencyKey: 'once' };
-    const first = await stage.operator.txn({ do: [{ put: 'b', value: '' }] }, once);
-    const own = () => client.txn({ do: [{ put: 'a', value: '' }] }, once);
-    for (const _ of ['first', 'repeat']) assert.is((await own()).revision, first.revision + 1);
-    const watch = client.watch({ key: 'a', revision: 1 });
-    await watch.next();
-    await revoke(stage, 'keys', 'a');
-    assert.is(await outcome(watch.next()), 'PERMISSION_DENIED');
-    const zooKeeper = await stage.zooKeeper(`ann:${password}`);
-    assert.is((await zooKeeper.call({ op: 'sync' })).error, 0);
-    await stage.change({ kind: 'deleteUser', user: 'ann' });
-    assert.is((await zooKeeper.call({ op: 'sync' })).error, -4);
-    assert.is(await outcome(client.status()), 'UNAUTHENTICATED');
-  }));
-
 test('a program keeps its idempotency keys when authentication is turned off and on', () =>
   withStage({}, async (stage) => {
     await stage.addUser('ann', [may('keys', 'a')]);
     const add = async (idempotencyKey: string): Promise<number> => {
-      await using client = await library(stage, { user: 'ann', password });
+      await using client = await library(stage, { user: 'ann', password, secret });
       return await client.add('a', 1, { idempotencyKey });
     };
     const sums = [await add('while on')];
@@ -397,10 +343,10 @@ test('a certificate is the same user on every interface, until it expires', () =
     assert.is(await allowed('ann', 3_600_000), 'true,true,true,true');
     assert.is(await allowed('bob', 3_600_000), 'false,false,false,false');
     assert.is(await allowed('ann', -60_000), 'false,false,false,false');
-    await stage.change({ kind: 'disable' });
     await revoke(stage, 'keys', 'a');
-    assert.is(await allowed('ann', 3_600_000), 'false,true,true,true', 'it is still a login');
-    assert.is(await allowed('bob', 3_600_000), 'true,true,true,true', 'it names no user');
+    assert.is(await allowed('ann', 3_600_000), 'false,true,true,true');
+    await stage.change({ kind: 'deleteUser', user: 'ann' });
+    assert.is(await allowed('ann', 3_600_000), 'false,false,false,false');
     const plain = library(stage, { user: 'root', password, timeoutMillis: 300 });
     assert.is(await outcome(plain), 'UNAUTHENTICATED', 'a password needs a verified server');
   }));

@@ -7,6 +7,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.ts';
+import { RangeRequest, RangeResponse } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import type { ServerOptions } from '../../../src/server/embed.ts';
 import {
   clientDoors,
@@ -19,8 +20,11 @@ import {
 import { password, Stage, secret } from '../../support/access/stage.ts';
 import { rejectionOf } from '../../support/caught-errors.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
+import { EtcdClient } from '../../support/etcd/etcd-client.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
+import { withDirectory } from '../../support/server/with-directory.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 
 const nobody = { localAccounts: ['none'] };
@@ -59,6 +63,44 @@ test('a stranger gets only the metrics and probes of metrics-listen', async () =
     assert.match(library, advice);
   }
 });
+
+test('a request that a proxy has passed on gets no trust for its account', async () => {
+  const serves = async (options: ServerOptions, headers: Record<string, string>) => {
+    const metricsListen = `127.0.0.1:${await freePort()}`;
+    await using stage = await ConsoleStage.start({ ...options, metricsListen });
+    const ok = async (url: string, body?: string): Promise<boolean> => {
+      const all = { ...headers, 'content-type': 'application/json' };
+      return (await fetch(`http://${url}`, { headers: all, ...(body && { method: 'POST', body }) }))
+        .ok;
+    };
+    const etcd = Object.assign(new EtcdClient(stage.address), { headers });
+    const range = await etcd.call('KV/Range', [RangeRequest, RangeResponse], {
+      key: Uint8Array.of(1),
+    });
+    etcd.close();
+    const posts = ['/v1/get', '/v3/kv/range'].map((path) =>
+      ok(stage.address + path, '{"key":"YQ=="}'),
+    );
+    const pages = ['/metrics', '/commands/stats'].map((path) => ok(stage.address + path));
+    const more = [ok(`${stage.address}/console/Search`, '{}'), ok(`${metricsListen}/status`)];
+    assert.ok(await ok(`${stage.address}/health`));
+    return [...new Set([range.code === 0, ...(await Promise.all([...posts, ...pages, ...more]))])];
+  };
+  assert.equal(await serves({}, {}), [true]);
+  assert.equal(await serves({}, { 'x-forwarded-for': '192.0.2.1' }), [false]);
+  assert.equal(await serves({ secret }, { forwarded: 'for=192.0.2.1' }), [false]);
+  assert.equal(await serves({ localAccounts: ['all'] }, { 'x-real-ip': '192.0.2.1' }), [false]);
+  assert.equal(await serves({ open: true }, { via: '1.1 proxy' }), [true]);
+});
+
+test('a client waits for the secret that a new server is about to make', () =>
+  withDirectory(async (directory) => {
+    process.env['XDG_CONFIG_HOME'] = process.env['XDG_STATE_HOME'] = directory;
+    const port = await freePort();
+    const options = { ...nobody, listen: `0.0.0.0:${port}`, data: `${directory}/data` };
+    await using _server = await createTestServer(options);
+    assert.is(await libraryResult(`127.0.0.1:${port}`), 'served');
+  }));
 
 test('a stranger gets in with the secret, or with a link to the console', async () => {
   await using stage = await ConsoleStage.start({ ...nobody, secret });

@@ -310,23 +310,6 @@ function allOperations(stage: Stage, client: EtcdClient) {
   ]);
 }
 
-test('before authentication is on, a login is denied all that it would be denied after', () =>
-  withStage({ console: 'write' }, async (stage) => {
-    await stage.change({ kind: 'disable' });
-    const client = new EtcdClient(stage.address);
-    using _ = { [Symbol.dispose]: () => client.close() };
-    const columnsFor = await columnsOf(stage);
-    await prepare(stage);
-    await (await stage.zooKeeper()).call({ op: 'create', path: '/z' });
-    for (const one of [...allOperations(stage, client).values()].flat()) {
-      // The first column has no login. Neither has a digest in the last, whose user is gone.
-      const [, lacking = [], , expired = []] = await columnsFor(one.needs);
-      const [, isLackingAllowed, , isExpiredAllowed] = expectedOf(one.needs);
-      if (!isLackingAllowed) await callCell(stage, one, lacking, false);
-      if (!isExpiredAllowed) await callCell(stage, one, expired, false);
-    }
-  }));
-
 test('each operation is allowed to exactly those who have what it needs', () =>
   withStage({ console: 'write' }, async (stage) => {
     const { operator } = stage;

@@ -90,11 +90,6 @@ test('a password replaces the certificate on every interface, and nothing else d
     const early = await ZkClient.connect(connectTls(placeOf(stage)));
     assert.is((await early.call({ op: 'getEphemerals', path: '/' })).error, -102);
     await stage.change({ kind: 'disable' });
-    assert.is((await early.call({ op: 'create', path: '/a' })).error, -102);
-    assert.is(await served(stage, password), 'library grpc metrics commands zooKeeper');
-    assert.is(await served(stage, 'wrong'), '');
-    assert.is(await served(stage, null), '');
-    await stage.change({ kind: 'deleteUser', user: 'root' });
     assert.is((await early.call({ op: 'create', path: '/a' })).error, -4);
     assert.is(await served(stage, password), '');
   }));
@@ -158,7 +153,6 @@ test('a client that is not let in is told at once what to do', () =>
     grpc.close();
     assert.match(answer, /PERMISSION_DENIED: this server needs TLS/);
     await stage.change({ kind: 'disable' });
-    await stage.change({ kind: 'deleteUser', user: 'root' });
     assert.match(await library(stage, { tls: { ca }, ...root }), /no user can log in/);
   }));
 

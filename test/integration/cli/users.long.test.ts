@@ -2,7 +2,7 @@
  * `quorate user`, `role` and `auth` with a server: what they change counts for its other clients.
  */
 
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -116,6 +116,27 @@ test('without a secret, the command logs in', () =>
     process.env['QUORATE_PASSWORD'] = password;
     assert.is(await quorate('auth status --user root'), 'authentication is on');
     assert.match(await quorate('auth status --user ann'), /^wrong name or password/);
+  }));
+
+test('the first user turns authentication on, and its operator can go on without a login', () =>
+  withDirectory(async (directory) => {
+    process.env['XDG_CONFIG_HOME'] = directory;
+    await using server = await createTestServer({ data: `${directory}/data` });
+    const quorate = (line: string) =>
+      run([...line.split(' '), '-t', server.addresses[0] as string]);
+    assert.match(await quorate('user add ann'), /^password of ann, shown only now: \w{32}$/);
+    assert.match(await quorate('get a'), /log in/);
+    for (const line of ['role add shop', 'user grant ann shop', 'auth enable', 'auth new-key']) {
+      assert.is(await quorate(line), '', line);
+    }
+    const passwords = `${directory}/quorate/passwords`;
+    const file = `${passwords}/${readdirSync(passwords)}`;
+    assert.is(statSync(file).mode & 0o777, 0o600);
+    process.env['QUORATE_PASSWORD'] = readFileSync(file, 'utf8');
+    assert.match(await quorate('put a b --user root'), /^revision/);
+    assert.match(await quorate('auth status --user ann'), /^wrong name or password/);
+    await quorate('user password root');
+    assert.match(await quorate('auth status'), /log in.*--user/);
   }));
 
 test('a new password is printed also if it only may have been set', async () => {

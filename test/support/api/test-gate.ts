@@ -16,7 +16,6 @@ export function testGate(replica: ReplicaApi, clock: Clock): () => Authorizer {
   const local = new LocalState(replica, session, clock);
   const authorizer = new Authorizer({ replica, clock, session, local, log }, {
     newKey: (): Uint8Array => new Uint8Array(32).fill(1),
-    secretKeys: (): readonly Uint8Array[] => [],
   } as LoginOptions);
   return () => authorizer;
 }

@@ -6,7 +6,9 @@ import type { Client } from '../../../src/client/client.ts';
 import type { AuthChange } from '../../../src/state/commands/auth-commands.ts';
 
 /** A change without a key for tokens, which the server makes. */
-export type Change = Exclude<AuthChange, { readonly kind: 'enable' }> | { readonly kind: 'enable' };
+export type Change = Exclude<AuthChange, WithKey> | WithKey;
+
+type WithKey = { readonly kind: 'enable' | 'newKey' };
 
 /** Makes a change, within the time limit of the client. */
 export function changeAuth(client: Client, change: Change, timeoutMillis?: number): Promise<void> {

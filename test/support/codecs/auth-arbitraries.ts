@@ -37,6 +37,7 @@ const limits = { requestsPerSecond: counter, storedBytes: counter, watches: coun
 const change: fc.Arbitrary<AuthChange> = fc.oneof(
   fc.record({ kind: is('enable'), tokenKey: key }),
   fc.record({ kind: is('disable') }),
+  fc.record({ kind: is('newKey'), tokenKey: key }),
   fc.record({ kind: is('addUser'), user: line, hash: fc.option(hash) }),
   fc.record({ kind: is('deleteUser'), user: line }),
   fc.record({ kind: is('setLimits'), user: line, limits: fc.record(limits, { requiredKeys: [] }) }),

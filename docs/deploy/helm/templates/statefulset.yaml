@@ -94,6 +94,9 @@ spec:
               value: '3'
             - name: QUORATE_PEERS
               value: {{ $name }}-0.{{ $domain }},{{ $name }}-1.{{ $domain }},{{ $name }}-2.{{ $domain }}
+            # Through a sidecar or kubectl port-forward, any client looks like an account of the pod.
+            - name: QUORATE_LOCAL_ACCOUNTS
+              value: {{ get $settings "local-accounts" | default "none" | toStrings | join "," | quote }}
             - name: QUORATE_DATA
               value: /data/server
             - name: QUORATE_METRICS_LISTEN

@@ -132,7 +132,7 @@ export class Multiplexer
   #turn: 'none' | 'awaited' | 'given' = 'none';
   /** The outcome of the stream's login: the key for signing tokens at that time, and the error if
    * the password was not accepted. Null: there was no login. */
-  #login: { readonly key: Uint8Array | undefined; readonly error: ErrorInfo | null } | null = null;
+  #login: { readonly key: Uint8Array | null; readonly error: ErrorInfo | null } | null = null;
   /** The index of the last log entry whose effect the client may have seen, and the last such index
    * that was reported to the client. */
   #seenIndex = 0;
@@ -230,8 +230,7 @@ export class Multiplexer
   authChanged(): void {
     if (this.#login === null) return;
     const { key, error } = this.#login;
-    const { logins, checksLogins } = this.#deps.authorizer;
-    const isSame = key === undefined ? !checksLogins : logins.hasKey(key);
+    const isSame = this.#deps.authorizer.logins.hasKey(key);
     if (!isSame || error !== null || this.principal.denial(() => []) !== null) this.#close();
   }
 
@@ -344,7 +343,7 @@ export class Multiplexer
       if (error !== null) this.goAway(error, replica.otherAddresses(), true);
     });
     local.catchUpIfLed(() => {
-      const [key] = authorizer.logins.keys;
+      const { key } = authorizer.logins;
       const checked = (error: ErrorInfo | null): void => {
         const isWrong = error?.code === 'UNAUTHENTICATED';
         this.#login = { key, error: isWrong ? error : null };

@@ -167,11 +167,7 @@ export class SessionWrite {
     const principal = this.#principal;
     const { session, sequence, acknowledgedBelow } = this.#item;
     const rejection = error ?? (owns(this.#backend, principal, session) ? null : foreignSession);
-    const command = withTag(principal.ownCommand(this.#command), {
-      session,
-      sequence,
-      acknowledgedBelow,
-    });
+    const command = withTag(this.#command, { session, sequence, acknowledgedBelow });
     const bytes = rejection ?? checkedEncoding(command);
     if (!(bytes instanceof Uint8Array)) return done({ error: bytes, index: 0 });
     const answer = (outcome: CommandOutcome): void => done(this.#resultOf(outcome));

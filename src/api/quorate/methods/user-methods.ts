@@ -98,7 +98,8 @@ function changeAuthMethod({ authorizer }: Backend): Methods['changeAuth'] {
 function authChange(change: Change, newKey: () => Uint8Array): AuthChange {
   switch (change.$case) {
     case 'enable':
-      return { kind: 'enable', tokenKey: newKey() };
+    case 'newKey':
+      return { kind: change.$case, tokenKey: newKey() };
     case 'disable':
       return { kind: 'disable' };
     case 'addUser':

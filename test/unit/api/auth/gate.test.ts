@@ -29,7 +29,6 @@ import { nodeLogins } from '../../../../src/server/auth/node-logins.ts';
 import type { ServerConfig } from '../../../../src/server/settings/config.ts';
 import type { AuthChange } from '../../../../src/state/commands/auth-commands.ts';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
-import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.ts';
 import { ApiFront } from '../../../support/api/api-front.ts';
 import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.ts';
 import { streamPair } from '../../../support/client/memory-stream.ts';
@@ -284,30 +283,29 @@ test('a client that only a login lets in is rejected when authentication is off'
   assert.is(admitted(authorizer, token, { needsLogin: true }), 'PERMISSION_DENIED');
 });
 
-test('before authentication is on, a token is checked by any key of the secret', () => {
+test('while authentication is off, no change of a user changes what a client may do', () => {
   const cluster = new Cluster();
-  const [old, next] = [newSecretText(), newSecretText()];
-  const serverWith = (text: string) => cluster.server('one', { secret: parseSecret(text) });
-  const token = cluster.token(serverWith(old));
-  assert.is(admitted(serverWith(old), token), 'PERMISSION_DENIED');
-  assert.is(admitted(serverWith(old), 'no token'), 'LOGIN_EXPIRED');
-  cluster.log.push(grant);
-  assert.is(admitted(serverWith(next + old), token, { needsLogin: true }), 'as "ann"');
-  assert.is(admitted(serverWith(next), token), 'LOGIN_EXPIRED');
-  assert.is(cluster.token(cluster.server()), 'off', 'without a secret, as in etcd');
+  const server = cluster.server();
+  for (const change of [grant, revoke, { kind: 'deleteUser', user: 'ann' }] as const) {
+    cluster.log.push(change);
+    assert.is(cluster.token(server), 'off');
+    assert.is(admitted(server, undefined, { certifiedName: 'ann' }), 'as "ann"');
+    assert.is(admitted(server, undefined, { needsLogin: true }), 'PERMISSION_DENIED');
+  }
 });
 
-test('before authentication is on, a server catches up before the write of a user', async () => {
-  for (const write of [makeRoot, inSession(2)]) {
-    const cluster = new Cluster();
-    cluster.log.push(grant);
-    const authorizer = cluster.server('one', { secret: parseSecret(newSecretText()) });
-    authorizer.local.start();
-    cluster.log.push(revoke);
-    assert.equal(await passedOn(authorizer, { certifiedName: 'ann' }, write), [
-      'PERMISSION_DENIED',
-    ]);
-  }
+test('a new key ends the tokens of the old one, and does not turn authentication on', () => {
+  const cluster = new Cluster();
+  const server = cluster.server();
+  cluster.log.push(grant, { kind: 'newKey', tokenKey: text('early') });
+  assert.is(cluster.token(server), 'off');
+  cluster.log.push(enable);
+  const token = cluster.token(server);
+  assert.is(admitted(server, token), 'as "ann"');
+  cluster.log.push({ kind: 'newKey', tokenKey: text('new key') });
+  assert.is(admitted(server, cluster.token(server)), 'as "ann"');
+  assert.is(admitted(server, token), 'LOGIN_EXPIRED');
+  assert.is(admitted(server, undefined), 'UNAUTHENTICATED');
 });
 
 test('a password or a token that the network can read is accepted only if allowed', () => {
@@ -468,7 +466,7 @@ test('a permission that needs a closed store gives an error that clients repeat'
   const server = cluster.server();
   const token = cluster.token(server);
   assert.ok(server.replica.auth);
-  server.replica.auth.denialOfLogin = () => {
+  server.replica.auth.denial = () => {
     throw new StoreClosedError();
   };
   assert.is(admitted(server, token), 'STOPPING');
