@@ -5,6 +5,7 @@
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
 import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
+import { tooLargeRanges } from '../../state/keys/key-answers.ts';
 import { inCleartext } from '../auth/logins.ts';
 
 const { invalidArgument, failedPrecondition, notFound, outOfRange, resourceExhausted } = statusCode;
@@ -33,6 +34,10 @@ export const etcdErrors = {
     resourceExhausted,
     'quorate: in a transaction, or unless sorted by key, a range has up to 100,000 keys, 64 MiB',
   ),
+  rangesLost: {
+    code: statusCode.dataLoss,
+    message: 'quorate: the transaction has written, but its ranges are too large for the response',
+  },
   tooManyBytes: etcd(
     resourceExhausted,
     'quorate: a response has at most 2 GiB: use a limit, and read the rest after it',
@@ -101,5 +106,6 @@ export function etcdError(error: ErrorInfo): GrpcError {
   const message = `quorate: ${error.message}`;
   // etcd has no such error, and its text for a missing login would not say what to do.
   if (error === inCleartext) return { code: failedPrecondition, message };
+  if (error.message === tooLargeRanges.message) return etcdErrors.tooManyKeys;
   return byCode[error.code] ?? { code: unknown, message };
 }

@@ -268,7 +268,8 @@ export function txnResponse(header: Header, result: TxnResult, revision: number)
   return responsesOf(header, result);
 }
 
-function hasChanged(result: KeyResult): boolean {
+/** Whether an operation has changed a key. */
+export function hasChanged(result: KeyResult): boolean {
   if (result.kind === 'put') return true;
   if (result.kind === 'deleted') return result.count > 0;
   return result.kind === 'txn' && result.results.some(hasChanged);

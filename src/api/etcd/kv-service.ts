@@ -39,7 +39,7 @@ import {
   txnResponse,
 } from './key-requests.ts';
 import type { LongRanges } from './long-ranges.ts';
-import { isCutShort, WholeRanges } from './whole-ranges.ts';
+import { isCutShort, WholeRanges, withWholeLimits } from './whole-ranges.ts';
 
 type KV = Handlers<KVDefinition>;
 
@@ -145,7 +145,7 @@ function txnMethod(context: EtcdContext, wholeRanges: WholeRanges): KV['txn'] {
         });
       };
       if (!isReadOnly(op)) {
-        context.execute(limited(op, context), call, (reply) => {
+        context.execute(withWholeLimits(limited(op, context), context), call, (reply) => {
           const result = replyOf(reply, 'txn');
           answer(result, result.revision);
         });

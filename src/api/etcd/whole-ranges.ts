@@ -4,7 +4,7 @@
  * history, with higher limits.
  *
  * Invariant: a range sees the changes that its transaction has made before the range, and no
- * others.
+ * others. No response has a range that is cut short.
  */
 
 import type { KeyResult } from '../../base/data.ts';
@@ -18,11 +18,13 @@ import {
   type KeyOp,
   type RangeOp,
   type TxnOp,
+  wholeRangesSince,
 } from '../../state/commands/key-commands.ts';
 import { replyOf } from '../common/api.ts';
 import { type Call, replyDropped, whileOpen } from '../grpc/methods.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
+import { hasChanged } from './key-requests.ts';
 
 /** The maximum number of keys that are read again for one response. The response is encoded in one
  * turn of the event loop, which must be shorter than an election timeout. */
@@ -41,6 +43,18 @@ export function isCutShort(op: KeyOp, result: KeyResult): boolean {
   if (op.op !== 'txn' || result.kind !== 'txn') return false;
   const ops = result.succeeded ? op.success : op.failure;
   return result.results.some((inner, at) => isCutShort(ops[at] as KeyOp, inner));
+}
+
+/** Gives the ranges of a transaction the limits up to which this server can complete them. The
+ * state machine then writes nothing if they are larger. */
+export function withWholeLimits(txn: TxnOp, { replica, options }: EtcdContext): TxnOp {
+  if ((replica.state?.version ?? 0) < wholeRangesSince) return txn;
+  const whole = { keysMax, bytesMax: Math.floor(options.responseBytesMax) };
+  const limited = (op: KeyOp): KeyOp => {
+    if (op.op !== 'txn') return op.op === 'range' ? { whole, ...op } : op;
+    return { ...op, success: op.success.map(limited), failure: op.failure.map(limited) };
+  };
+  return limited(txn) as TxnOp;
 }
 
 /** An operation, its result, and the store's revision after it. */
@@ -77,10 +91,10 @@ export class WholeRanges {
     let endWait = (): void => undefined;
     const finish = (first: Executed<Result>): void => {
       const answer = orFail(call, (whole: Result) => {
-        // A transaction that has written must not fail for an incomplete range: the error would
-        // tell the client that nothing was written.
-        if (written === null && isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
-        else done(whole, first.revision);
+        if (!isCutShort(op, whole)) return done(whole, first.revision);
+        // The state machine rejects nearly all such writes (`withWholeLimits`). For the others,
+        // `tooManyKeys` would tell the client that nothing was written.
+        call.fail(hasChanged(whole) ? etcdErrors.rangesLost : etcdErrors.tooManyKeys);
       });
       withWholeRanges(this.#context, first, (outcome) => {
         clock.afterTurn(permit.release);

@@ -135,6 +135,9 @@ export interface RangeOp extends KeyRange {
    * page readable for a while, so later pages succeed even after a compaction. Transactions ignore
    * this field. @default the read is no page */
   readonly page?: 'first' | 'next';
+  /** In a transaction that writes: the limits for all its ranges, instead of those of one reply,
+   * because the proposing server completes them from the history (keys/key-answers.ts). */
+  readonly whole?: Pick<LocalRange, 'keysMax' | 'bytesMax'>;
   /** Options for reads that a server makes for itself. They are not encoded, so clients cannot set
    * them. */
   readonly local?: LocalRange;
@@ -143,6 +146,10 @@ export interface RangeOp extends KeyRange {
    * encoder's buffer would cost more than it saves. @default the keys are objects */
   readonly encodeAs?: KeyFields;
 }
+
+/** The first version of the state machine that knows `RangeOp.whole`, and rejects a write whose
+ * range would be cut short. */
+export const wholeRangesSince = 3;
 
 /** Asks for the keys of a range as protobuf. */
 export function encodedAs(encodeAs: KeyFields, op: RangeOp): RangeOp {
@@ -187,8 +194,9 @@ export interface Compare extends KeyRange {
  * the effects of earlier operations.
  *
  * These errors prevent the whole transaction: DUPLICATE_KEY if a key may be put twice, or put and
- * deleted; TOO_MANY_OPS; and the errors of the operations themselves. As in etcd, a nested
- * transaction may delete what an earlier nested transaction has put.
+ * deleted; TOO_MANY_OPS; TOO_LARGE if it writes, and a range does not fit the reply; and the errors
+ * of the operations themselves. As in etcd, a nested transaction may delete what an earlier nested
+ * transaction has put.
  */
 export interface TxnOp {
   readonly op: 'txn';

@@ -5,6 +5,7 @@
 
 import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.ts';
 import {
+  added,
   bytes,
   checked,
   type Fields,
@@ -46,7 +47,7 @@ import type {
   TxnOp,
   WriteOp,
 } from '../commands/key-commands.ts';
-import { leavesOf, putsTogetherMax } from '../commands/key-commands.ts';
+import { leavesOf, putsTogetherMax, wholeRangesSince } from '../commands/key-commands.ts';
 import { addsData } from '../commands/op-traits.ts';
 
 const key = bytes(commandBytesMax, 'key');
@@ -79,6 +80,7 @@ const put: Fields<Omit<PutOp, 'op'>> = {
 
 const rangeFields = record<Omit<RangeOp, 'op' | 'local' | 'encodeAs'>>({
   ...range,
+  whole: added(record<NonNullable<RangeOp['whole']>>({ keysMax: u64, bytesMax: u64 })),
   revision: u64,
   limit: u64,
   sortBy: word<SortTarget>(['key', 'version', 'create', 'mod', 'value']),
@@ -164,6 +166,7 @@ const writes: Variants<WriteOp, 'op'> = {
 export const idempotencyCommands: CommandFormats<WriteOnce> = {
   writeOnce: {
     code: 35,
+    since: ({ write }) => versionOf(write),
     weight: 'adds',
     body: record({
       tag: sessionTag,
@@ -206,12 +209,18 @@ export const keyCommands: CommandFormats<KeyCommand | PutEach> = {
   deleteRange: { code: 10, weight: 'frees', body: record({ tag: sessionTag, ...deletion }) },
   txn: {
     code: 12,
+    since: versionOf,
     weight: (command) => (writesNothing(command) ? 'frees' : 'adds'),
     body: record({ tag: sessionTag, ...txn }),
   },
   compactKeys: { code: 13, weight: 'frees', body: record({ tag: sessionTag, revision: u64 }) },
   skipRevisions: { code: 15, weight: 'frees', body: record({ tag: sessionTag, revision: u64 }) },
 };
+
+/** The version of the state machine that knows all fields of an operation. */
+function versionOf(op: KeyOp): number {
+  return op.op === 'txn' && leavesOf(op).some((leaf) => 'whole' in leaf) ? wholeRangesSince : 1;
+}
 
 /** Whether an operation adds no key and no record, whichever branch is chosen. */
 function writesNothing(whole: KeyOp): boolean {

@@ -51,6 +51,10 @@ interface Found {
   readonly count: number | null;
 }
 
+/** What becomes of an answer. `sent`: it is soon dropped, so its values need not be copied.
+ * `measured`: only `size` is called, so no value is read for it. */
+type Use = 'kept' | 'sent' | 'measured';
+
 /** A range query that is answered in steps, at one revision. */
 export class KeyScan {
   readonly #keys: KeyValues;
@@ -58,7 +62,7 @@ export class KeyScan {
   readonly #span: KeySpan;
   readonly #limit: number;
   readonly #bytesMax: number;
-  readonly #use: 'kept' | 'sent';
+  readonly #use: Use;
   /** Has the keys of the answer so far, if they are asked for as protobuf. Otherwise it is null,
    * and `#versions` has the keys. */
   readonly #encoder: KeyEncoder | null;
@@ -77,9 +81,8 @@ export class KeyScan {
 
   /**
    * @param bytesMax the most bytes in the answer.
-   * @param use `sent`: the answer is soon dropped, so its values need not be copied
    */
-  constructor(keys: KeyValues, op: RangeOp, bytesMax: number, use: 'kept' | 'sent' = 'kept') {
+  constructor(keys: KeyValues, op: RangeOp, bytesMax: number, use: Use = 'kept') {
     this.#use = use;
     this.#keys = keys;
     this.#op = op;
@@ -128,6 +131,14 @@ export class KeyScan {
     return null;
   }
 
+  /** Runs the whole scan. Returns the size of its answer; null: the answer is cut short. */
+  size(): { count: number; bytes: number } | null {
+    const { more } = this.step(Number.POSITIVE_INFINITY) as RangeResult;
+    const count = this.#versions.length;
+    if (more && count !== (this.#op.limit || -1)) return null;
+    return { count, bytes: this.#versions.reduce((sum, one) => sum + this.#bytesOf(one), 0) };
+  }
+
   /** Abandons an unfinished scan, so that its revision can be compacted. */
   close(): void {
     this.#release?.();
@@ -145,7 +156,7 @@ export class KeyScan {
     const { more } = found;
     const encoded = this.#encoder?.finish();
     if (encoded !== undefined) return { kind: 'range', keys: [], encoded, more, count };
-    const versions = this.#versions;
+    const versions = this.#use === 'measured' ? [] : this.#versions;
     const isCopied = keysOnly || this.#use === 'kept';
     const keys = isCopied ? reader.keyValuesOf(versions, !keysOnly) : reader.viewsOf(versions);
     return { kind: 'range', keys, more, count };

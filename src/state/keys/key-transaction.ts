@@ -32,6 +32,7 @@ import {
   type RangeOp,
   sequentialKey,
   type WriteOp,
+  wholeRangesSince,
 } from '../commands/key-commands.ts';
 import { rejected, rejectedWith } from '../commands/rejected.ts';
 import type { Leases } from '../leases/leases.ts';
@@ -39,6 +40,7 @@ import { floorAt, numbersBehind } from '../new-cluster.ts';
 import type { Groups } from '../queues/groups.ts';
 import type { StatePart } from '../state-part.ts';
 import type { Streams } from '../streams/streams.ts';
+import { type ChosenRange, validateRanges, type WrittenKey } from './key-answers.ts';
 import type { KeyReader } from './key-reader.ts';
 import { KeyScan, validateRevision } from './key-scan.ts';
 import { SpanSet, spanOf } from './key-span.ts';
@@ -71,6 +73,7 @@ export interface TransactionParts {
   readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'dropUnused'>;
   readonly streams: Pick<Streams, 'validateAppends' | 'appendAll'>;
   readonly groups: Pick<Groups, 'validateHolder' | 'acknowledge'>;
+  readonly version: { readonly version: number };
 }
 
 /** Stands in for the log entry of an operation that only reads. */
@@ -86,11 +89,12 @@ export class KeyTransactions implements StatePart<KeyCommand> {
    * key's value. */
   #copiedBytesLeft = 0;
   /** Working state of the current command: its log entry, the number of leases that it grants, the
-   * key writes checked so far, the ranges whose deleted keys it returns, its appends, and the
-   * results of the appends that `#run` has not reached yet, in reverse order. */
+   * key writes and reads checked so far, the ranges whose deleted keys it returns, its appends, and
+   * the results of the appends that `#run` has not reached yet, in reverse order. */
   #meta = noEntry;
   #newLeases = 0;
-  readonly #written: { readonly key: ByteText; readonly valueBytes: number }[] = [];
+  readonly #written: WrittenKey[] = [];
+  readonly #ranges: ChosenRange[] = [];
   #returned: SpanSet | null = null;
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
@@ -160,7 +164,9 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     // If a single put has both a missing lease and another error, etcd reports the missing lease.
     // So the lease is checked first.
     const leaseError = step.op === 'put' ? this.#validateLease(step.put) : null;
-    const error = leaseError ?? this.#errorOf(step) ?? this.#validateWrite();
+    const error =
+      leaseError ?? this.#errorOf(step) ?? this.#validateWrite() ?? this.#validateRanges(step);
+    if (this.#ranges.length > 0) this.#ranges.length = 0;
     this.#returned = null;
     if (this.#written.length > 0) this.#written.length = 0;
     return (
@@ -231,6 +237,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
       case 'acknowledge':
         return this.#parts.groups.validateHolder(step);
       case 'range':
+        this.#ranges.push({ op: step, writes: this.#written.length });
         return validateRevision(this.#keys, step.revision);
       case 'deleteRange':
         return step.prevKv ? this.#validateDeletion(step) : null;
@@ -296,6 +303,12 @@ export class KeyTransactions implements StatePart<KeyCommand> {
       if (returned.spanWith(key) !== null) this.#answerBytesLeft -= answerBytesOf(key, valueBytes);
     }
     return this.#answerBytesLeft < 0 ? tooLargeAnswer : null;
+  }
+
+  #validateRanges(step: Step): ErrorInfo | null {
+    const isChecked = this.#ranges.length > 0 && this.#parts.version.version >= wholeRangesSince;
+    if (!isChecked || !writes(step)) return null;
+    return validateRanges(this.#keys, this.#ranges, this.#written, this.#answerBytesLeft);
   }
 
   #validateAdd({ key, amount, ttlMillis }: AddOp): ErrorInfo | null {
@@ -416,6 +429,10 @@ function numbered(op: KeyOp, revision: number): KeyOp {
   if (op.op !== 'txn') return op;
   const each = (one: KeyOp): KeyOp => numbered(one, revision);
   return { ...op, success: op.success.map(each), failure: op.failure.map(each) };
+}
+
+function writes(step: Step): boolean {
+  return step.op === 'branch' ? step.steps.some(writes) : step.op !== 'range';
 }
 
 /** Parses a key's value as a decimal integer; NaN: the value is no such number. */

@@ -8,12 +8,18 @@ import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
 import { replyOf } from '../../../../src/api/common/api.ts';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
-import { etcdErrors } from '../../../../src/api/etcd/etcd-errors.ts';
-import { WholeRanges, withWholeRanges } from '../../../../src/api/etcd/whole-ranges.ts';
+import { etcdError, etcdErrors } from '../../../../src/api/etcd/etcd-errors.ts';
+import {
+  WholeRanges,
+  withWholeLimits,
+  withWholeRanges,
+} from '../../../../src/api/etcd/whole-ranges.ts';
 import type { ErrorInfo } from '../../../../src/base/errors.ts';
 import { mebibyte } from '../../../../src/base/text/units.ts';
 import { localReads } from '../../../../src/replica/reads/local-reads.ts';
 import type { Replica } from '../../../../src/replica/replica.ts';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { machineVersions } from '../../../../src/state/versions.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { Bench, text } from '../../../support/state/fixtures.ts';
 import { put, range, remove, txn } from '../../../support/state/key-ops.ts';
@@ -85,7 +91,7 @@ test('writes that wait for their turn count for their client, until they leave',
   assert.is(account.keptBytes, 0);
 });
 
-test('a range above the limits fails a read, also after a wait, but never a write', () => {
+test('a range above the limits fails, also after a wait, and the error tells of a write', () => {
   const [bench, clock] = [new Bench(), new FakeClock()];
   for (const key of 'abcdefgh') bench.put(key, 'v'.repeat(1_000_000));
   const value = { machine: bench.machine, stopped: null } as unknown as Replica;
@@ -102,7 +108,31 @@ test('a range above the limits fails a read, also after a wait, but never a writ
   }
   clock.settle();
   const { message } = etcdErrors.tooManyKeys;
-  assert.equal(ends, ['answered', message, message]);
+  assert.equal(ends, [etcdErrors.rangesLost.message, message, message]);
+});
+
+test('a write with ranges that its server could not complete changes nothing', () => {
+  const all = range('a', { end: text('z') });
+  const takeAll = txn([], [txn([], [all]), remove('a..z')]);
+  const outcomes = [8e6, 6e6].map((responseBytesMax) => {
+    const bench = new Bench();
+    bench.apply({ op: 'raiseVersion', version: 3 });
+    for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
+    const context = { replica: { state: bench.machine }, options: { responseBytesMax } };
+    const command = { ...withWholeLimits(takeAll, context as never), tag: null };
+    assert.is(machineVersions.neededBy(command), 3);
+    const reply = bench.apply(decodeCommand(encodeCommand(command)));
+    return [reply.kind === 'rejected' && etcdError(reply.error), bench.machine.keyCount];
+  });
+  assert.equal(outcomes, [
+    [false, 0],
+    [etcdErrors.tooManyKeys, 7],
+  ]);
+  const older = { replica: { state: { version: 2 } }, options: { responseBytesMax: 1 } };
+  assert.is(
+    machineVersions.neededBy({ ...withWholeLimits(takeAll, older as never), tag: null }),
+    1,
+  );
 });
 
 test.run();
