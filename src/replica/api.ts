@@ -129,6 +129,8 @@ export interface BackupAsked {
   /** The position up to which the client has received the backup; null requests the first frame,
    * which describes the backup. */
   readonly after: TransferPosition | null;
+  /** The connection of this request. @default it never ends */
+  readonly connection?: { readonly isClosed: boolean } | undefined;
 }
 
 /** Consecutive committed entries. */
@@ -208,6 +210,8 @@ export type StateView = Pick<
   | 'revision'
   | 'keyChanges'
   | 'freezeKeys'
+  | 'streams'
+  | 'znodes'
   | 'leases'
   | 'alarms'
   | 'listings'

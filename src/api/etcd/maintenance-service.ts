@@ -29,6 +29,7 @@ import { isLearner, memberWith } from './cluster-service.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
 import { etcdErrors } from './etcd-errors.ts';
 import { etcdMinorVersion, etcdVersion } from './etcd-version.ts';
+import { leftOutOf } from './files/etcd-file.ts';
 import { listedMembers } from './listed-members.ts';
 import { LongCalls } from './long-calls.ts';
 
@@ -199,9 +200,17 @@ export function alarmsOf({ replica, options, state }: EtcdContext): readonly Ala
 
 /** Handles Snapshot. The server first catches up, so that the snapshot has all writes that this
  * server has answered. Without a leader it sends its state as it is, because etcd's operators save
- * the data of a lost cluster in this way. */
+ * the data of a lost cluster in this way. The call fails if the file would lack data, because a
+ * nightly backup that succeeds is trusted. */
 function sendSnapshot(context: EtcdContext, calls: LongCalls, call: Call<SnapshotResponse>): void {
   const send = (): void => {
+    const { streams, znodes } = leftOutOf(context.state);
+    if (streams + znodes > 0) {
+      const message =
+        `quorate: a file of etcd cannot hold this cluster's streams (${streams}) and znodes ` +
+        `(${znodes}): use "quorate snapshot save", with --format etcd if you want only the keys`;
+      return call.fail({ code: statusCode.failedPrecondition, message });
+    }
     calls.run(call, context.options.storage.snapshot(context.state), ({ bytes, remaining }) => {
       call.send({ blob: bytes, remaining_bytes: remaining, version: etcdMinorVersion });
     });

@@ -57,10 +57,10 @@ const save = command({
     if (context.json) return void tell(JSON.stringify(summary));
     const name = file === '-' ? 'standard output' : printable(file);
     tell(`${name} contains ${summaryText(summary)}`);
-    if (format === 'quorate') return;
+    if (!('znodes' in summary)) return;
     tell(
-      `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys ` +
-        'and the policy: they are not in the file',
+      `etcd cannot hold streams (${summary.streams}), their consumer groups, znodes ` +
+        `(${summary.znodes}), idempotency keys and the policy: they are not in the file`,
     );
   },
 });

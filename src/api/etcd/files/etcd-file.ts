@@ -14,6 +14,7 @@
 import { WireError } from '../../../base/encoding/wire-error.ts';
 import { revisionSkippedMax } from '../../../base/limits.ts';
 import type { Machine } from '../../../state/machine.ts';
+import { fixedPaths } from '../../../state/zookeeper/znode-path.ts';
 
 /** The keys in etcd's bucket `meta` that hold the revisions of the last finished and the last
  * scheduled compaction. */
@@ -71,6 +72,11 @@ export interface EtcdSummary {
   readonly oldestRevision: number;
   readonly keys: number;
   readonly leases: number;
+}
+
+/** The numbers of the streams and znodes of a state, which such a file cannot hold. */
+export function leftOutOf({ streams, znodes }: Pick<Machine, 'streams' | 'znodes'>) {
+  return { streams: streams.size, znodes: znodes.tree.totals.count - fixedPaths.length };
 }
 
 /** Summarizes a file with the keys and leases of `machine`. */

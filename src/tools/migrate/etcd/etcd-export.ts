@@ -5,15 +5,16 @@
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { type EtcdSummary, etcdSummary } from '../../../api/etcd/files/etcd-file.ts';
+import { type EtcdSummary, etcdSummary, leftOutOf } from '../../../api/etcd/files/etcd-file.ts';
 import { etcdStorage } from '../../../api/etcd/files/etcd-storage.ts';
 import { type Reported, withSavedState } from '../../backup/backup.ts';
 import { saveFile } from '../../backup/save-file.ts';
 
-/** The summary of an exported etcd snapshot, with the number of streams, which the export leaves
- * out. */
+/** The summary of an exported etcd snapshot, with the numbers of streams and znodes, which the
+ * export leaves out. */
 export interface Exported extends EtcdSummary {
   readonly streams: number;
+  readonly znodes: number;
 }
 
 /**
@@ -37,7 +38,7 @@ export function exportEtcd(
       }
     };
     const bytes = await saveFile(file, { parts: parts(), check: (name) => fs.statSync(name).size });
-    const [revision, streams] = [machine.revision, machine.streams.size];
-    return { ...etcdSummary({ file, bytes, sha256: last.toHex(), revision }, machine), streams };
+    const about = { file, bytes, sha256: last.toHex(), revision: machine.revision };
+    return { ...etcdSummary(about, machine), ...leftOutOf(machine) };
   });
 }
