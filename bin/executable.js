@@ -29,8 +29,7 @@ function unpackAddon() {
     remove();
   } else {
     path = file;
-    // Windows cannot remove a loaded file.
-    if (process.platform !== 'win32') process.on('exit', remove);
+    process.on('exit', remove);
   }
   return path;
 }

@@ -9,6 +9,7 @@ import { QuorateError } from '../base/errors.ts';
 import type { Store } from '../base/store.ts';
 import { mebibyte } from '../base/text/units.ts';
 import { GuardedStore } from '../replica/checkpoints/guarded-store.ts';
+import { canKeepData } from '../storage/disk/node-disk.ts';
 import { openStore } from '../storage/store/lmdb-store.ts';
 import { temporaryPath } from './temporary-path.ts';
 
@@ -19,7 +20,7 @@ const inMemoryBytesMax = 16 * mebibyte;
 /**
  * Calls `use` with an empty store for the state of a backup, and removes the store afterwards.
  * @param parent the directory in which the store is created
- * @param use gets no store if the backup is small
+ * @param use gets no store if the backup is small, or this system has no storage engine
  * @throws QuorateError when the store cannot be created, or is damaged; errors of `use`.
  */
 export async function withTemporaryStore<T>(
@@ -28,7 +29,8 @@ export async function withTemporaryStore<T>(
   use: (store: Store | undefined) => Promise<T>,
 ): Promise<T> {
   const bytes = fs.statSync(backup, { throwIfNoEntry: false })?.size ?? 0;
-  return bytes <= inMemoryBytesMax ? await use(undefined) : await withStoreIn(parent, use);
+  const staysInMemory = bytes <= inMemoryBytesMax || !canKeepData();
+  return staysInMemory ? await use(undefined) : await withStoreIn(parent, use);
 }
 
 /** Like `withTemporaryStore`, for data of any size. */

@@ -5,6 +5,7 @@
 
 import { type StatsFs, statfs } from 'node:fs';
 import type { DiskSpace } from '../../replica/part-deps.ts';
+import { spaceOf } from '../../storage/disk/node-disk.ts';
 
 const refreshMillis = 1000;
 
@@ -30,8 +31,7 @@ export class DiskUse {
   space(): DiskSpace | null {
     this.#refresh();
     if (this.#stats === null || this.#stats.blocks === 0) return null;
-    const { blocks, bavail, bsize } = this.#stats;
-    return { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
+    return spaceOf(this.#stats);
   }
 
   /** The used share, in whole percent as `df` shows it; null: unknown. */

@@ -10,6 +10,7 @@
 
 import * as fs from 'node:fs';
 import type { Log } from '../../base/log.ts';
+import { spaceOf } from '../../storage/disk/node-disk.ts';
 import { syncDirectory } from '../../storage/store/store-files.ts';
 import { segmentBytesFor } from './segment-bytes.ts';
 
@@ -95,6 +96,6 @@ function hasSpaceLike(path: string): boolean {
 /** The free space on the disk of `path`, bytes. Some network file systems report 0 blocks. They
  * count as having enough space. */
 export function freeBytesAt(path: string): number {
-  const { blocks, bavail, bsize } = fs.statfsSync(path);
-  return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+  const { totalBytes, freeBytes } = spaceOf(fs.statfsSync(path));
+  return totalBytes === 0 ? Number.POSITIVE_INFINITY : freeBytes;
 }

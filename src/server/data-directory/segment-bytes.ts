@@ -6,6 +6,7 @@
 import { statfsSync } from 'node:fs';
 import { QuorateError } from '../../base/errors.ts';
 import { mebibyte } from '../../base/text/units.ts';
+import { spaceOf } from '../../storage/disk/node-disk.ts';
 import { segmentBytesMaxDefault } from '../../storage/log/log-store.ts';
 
 /** A log segment takes at most 1/32 of the disk, so disks of 2 GiB and more get the full 64 MiB.
@@ -27,9 +28,8 @@ export function keptBytesMaxFor(directory: string): number {
 /** The segment size for a log on the disk of this directory, bytes.
  * @throws QuorateError when the disk is too small. */
 export function segmentBytesFor(directory: string, bytesMax = segmentBytesMaxDefault): number {
-  const { blocks, bsize } = statfsSync(directory);
   // Some network file systems report a size of 0. They count as large enough.
-  const diskBytes = blocks * bsize || Number.POSITIVE_INFINITY;
+  const diskBytes = spaceOf(statfsSync(directory)).totalBytes || Number.POSITIVE_INFINITY;
   if (diskBytes < diskBytesMin) {
     const has = Math.floor(diskBytes / mebibyte);
     const needs = diskBytesMin / mebibyte;

@@ -23,7 +23,6 @@ import {
   rm,
   rmdir,
   stat,
-  statfs,
   writeFile,
 } from 'node:fs/promises';
 import * as net from 'node:net';
@@ -31,6 +30,7 @@ import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { QuorateError, unlessThrown } from '../../base/errors.ts';
 import { isOutOfSpace } from '../disk/disk.ts';
+import { checkSystem, isOfOneKernel, kernelId, withSocketPath } from '../disk/node-disk.ts';
 
 /** A lock that is held until `release`, the end of a `using` block, or the end of the process. */
 export interface DirectoryLock extends Disposable {
@@ -75,15 +75,6 @@ const silenceMillisDefault = 8000;
 const renewMillis = 1000;
 const pollMillis = 250;
 
-/** Longest socket path that all systems support, bytes. Node truncates longer ones. */
-const socketPathBytesMax = 100;
-
-/** File systems that only one kernel writes to, by their type in statfs: ext, XFS, Btrfs, tmpfs,
- * overlay, ZFS, F2FS, bcachefs. */
-const oneKernelTypes = new Set([
-  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
-]);
-
 /** A staging directory of the lock that is this old was left by a crashed process, and is removed,
  * milliseconds. */
 const abandonedMillis = 3_600_000;
@@ -97,6 +88,7 @@ export async function lockDirectory(
   directory: string,
   options: DirectoryLockOptions = {},
 ): Promise<DirectoryLock> {
+  checkSystem();
   try {
     const claim = await takeClaim(directory, options).catch(async (error) => {
       const { freeSpace } = options;
@@ -360,19 +352,6 @@ async function probeSocket(socketPath: string): Promise<'alive' | 'dead' | 'unkn
   }
 }
 
-/** Calls `use` with a path to the socket that fits the system's limit. A long path is replaced by a
- * path through /proc/self/fd. */
-async function withSocketPath<T>(path: string, use: (path: string) => Promise<T>): Promise<T> {
-  if (Buffer.byteLength(path) <= socketPathBytesMax) return await use(path);
-  const slash = path.lastIndexOf('/');
-  const directory = await open(path.slice(0, slash), 'r');
-  try {
-    return await use(`/proc/self/fd/${directory.fd}${path.slice(slash)}`);
-  } finally {
-    await directory.close();
-  }
-}
-
 async function removeAbandoned(directory: string): Promise<void> {
   const names = await readdir(directory).catch(() => []);
   for (const name of names.filter(isStaging)) {
@@ -409,17 +388,6 @@ function pathOf(directory: string, claim: string, part: Part): string {
 
 function keepalive(count: number): string {
   return String(count).padStart(12, '0');
-}
-
-/** Identifies the running kernel. On Linux, the id changes with each boot. */
-async function kernelId(): Promise<string | null> {
-  if (process.platform !== 'linux') return `${process.platform} ${hostname()}`;
-  return await textOf('/proc/sys/kernel/random/boot_id');
-}
-
-async function isOfOneKernel(directory: string): Promise<boolean> {
-  const { type } = await statfs(directory);
-  return oneKernelTypes.has(type);
 }
 
 /** Reads a file. Returns null if it does not exist. */

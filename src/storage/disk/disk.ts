@@ -64,7 +64,7 @@ export interface OpenOptions {
   /** Create the file, which must not exist yet. If false, it must exist. */
   readonly create: boolean;
   readonly write: boolean;
-  /** Each write returns only when it is on disk (O_DSYNC). */
+  /** Each write returns only when it is on disk, and not only in the drive's cache. */
   readonly dataSync: boolean;
 }
 

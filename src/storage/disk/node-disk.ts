@@ -1,12 +1,16 @@
 /**
- * The real disk. In src/storage, only this file, directory-lock.ts and store/ import node:fs. This
- * file adds four rules to the rules of the operating system: a short write and a failed close are
- * errors; so is a durable write to a file that was deleted or replaced; files have mode 0600 and
- * directories 0700; every error message has operation, path and reason in one line.
+ * The real disk, and all that differs between the disks of operating systems: how a write becomes
+ * durable, how a disk is measured, and what the lock of a directory may rely on. This file adds
+ * four rules to those of the system: a short write and a failed close are errors; so is a durable
+ * write to a file that was deleted or replaced; files have mode 0600 and directories 0700; every
+ * error message has operation, path and reason in one line.
  */
 
 import * as fs from 'node:fs';
+import { hostname } from 'node:os';
+import { basename, dirname, resolve } from 'node:path';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type {
   BytesDone,
   Disk,
@@ -18,6 +22,21 @@ import type {
 } from './disk.ts';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
+
+const isLinux = (): boolean => process.platform === 'linux';
+
+/** Whether this system can keep a data directory. Windows can neither sync a directory nor listen
+ * on a socket in one. */
+export const canKeepData = (): boolean => process.platform !== 'win32';
+
+/** Longest socket path that all systems support, bytes. Node truncates longer ones. */
+const socketPathBytesMax = 100;
+
+/** File systems that only one kernel writes to, by their type in Linux's statfs: ext, XFS, Btrfs,
+ * tmpfs, overlay, ZFS, F2FS, bcachefs. */
+const oneKernelTypes = new Set([
+  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
+]);
 
 /** How many file descriptors are held back for when the process runs out of them: enough to create
  * a log segment and to read another. */
@@ -61,7 +80,7 @@ export class NodeDisk implements Disk {
   open(path: string, options: OpenOptions, done: ResultDone<DiskFile>): void {
     let flags = options.write ? O_RDWR : O_RDONLY;
     if (options.create) flags |= O_CREAT | O_EXCL;
-    if (options.dataSync) flags |= O_DSYNC;
+    if (options.dataSync && isLinux()) flags |= O_DSYNC;
     this.#open<number>(
       (opened) => fs.open(path, flags, 0o600, opened),
       (error, descriptor) => {
@@ -114,11 +133,13 @@ export class NodeDisk implements Disk {
   space(path: string, done: BytesDone): void {
     fs.statfs(path, (error, stats) => {
       if (error) done(failure('statfs', path, error), 0);
-      else done(null, stats.bavail * stats.bsize);
+      else done(null, spaceOf(stats).freeBytes);
     });
   }
 
   syncDirectory(path: string, done: Done): void {
+    // A client on Windows still saves backups and exports.
+    if (!canKeepData()) return process.nextTick(done, null);
     const sync = (openError: NodeJS.ErrnoException | null, descriptor: number): void => {
       if (openError) return done(failure('open', path, openError));
       fs.fsync(descriptor, (syncError) => {
@@ -139,6 +160,47 @@ export class NodeDisk implements Disk {
       else this.#spares.make(error, () => this.#open(open, done));
     });
   }
+}
+
+/** @throws QuorateError on a system that cannot keep a data directory, with what to do */
+export function checkSystem(): void {
+  if (canKeepData()) return;
+  const message = 'on Windows, Quorate is only a client: run servers and restores in WSL 2';
+  throw new QuorateError('DISK_FAILED', message);
+}
+
+/** The size and the free space of a disk, bytes. Blocks count in units of `frsize`. `bsize` is the
+ * best size of a write, which on virtiofs is 256 times as much. */
+export function spaceOf({ blocks, bavail, frsize }: fs.StatsFs) {
+  return { totalBytes: blocks * frsize, freeBytes: bavail * frsize };
+}
+
+/** Identifies the running kernel; null: unknown. On Linux, the id changes with each boot. */
+export async function kernelId(): Promise<string | null> {
+  if (!isLinux()) return `${process.platform} ${hostname()}`;
+  return await fs.promises.readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch((error) => {
+    if (error.code !== 'ENOENT') throw error;
+    return null;
+  });
+}
+
+/** Whether it is certain that no other kernel writes to a directory. */
+export async function isOfOneKernel(directory: string): Promise<boolean> {
+  return isLinux() && oneKernelTypes.has((await fs.promises.statfs(directory)).type);
+}
+
+/** Calls `use` with a path to the socket that fits the system's limit. A long path leads through a
+ * link to its directory: on Linux in /proc, which needs no writable disk, and else in /tmp, because
+ * macOS's own temporary directory has a long path too. */
+export async function withSocketPath<T>(path: string, use: (path: string) => Promise<T>) {
+  if (Buffer.byteLength(path) <= socketPathBytesMax) return await use(path);
+  if (isLinux()) {
+    await using directory = await fs.promises.open(dirname(path), 'r');
+    return await use(`/proc/self/fd/${directory.fd}/${basename(path)}`);
+  }
+  await using links = await fs.promises.mkdtempDisposable('/tmp/quorate-');
+  await fs.promises.symlink(resolve(dirname(path)), `${links.path}/to`);
+  return await use(`${links.path}/to/${basename(path)}`);
 }
 
 /** Holds a few spare file descriptors, and closes one of them whenever a file cannot be opened
@@ -204,7 +266,7 @@ class NodeFile implements DiskFile {
     // Node wants a mutable array but does not change it.
     fs.writev(this.#descriptor, parts as Uint8Array[], position, (error, count) => {
       if (error) return done(failure('write', this.path, error));
-      if (count === wanted) return this.#checkName(done);
+      if (count === wanted) return this.#finishWrite(done);
       // A write to a file is only short when the disk is (nearly) full.
       const message = `write ${this.path}: ${count} of ${wanted} bytes were taken`;
       done({ code: 'ENOSPC', message });
@@ -225,6 +287,13 @@ class NodeFile implements DiskFile {
 
   close(done: Done): void {
     fs.close(this.#descriptor, reporting('close', this.path, done));
+  }
+
+  /** Makes a durable write reach the medium. Only on Linux does O_DSYNC flush the drive's cache. On
+   * macOS that takes F_FULLFSYNC, which Node's `fdatasync` uses. Source: Apple's fsync(2). */
+  #finishWrite(done: Done): void {
+    if (!this.#isDurable || isLinux()) this.#checkName(done);
+    else this.sync((error) => (error === null ? this.#checkName(done) : done(error)));
   }
 
   /** Fails if this file's path no longer leads to the open file. The system goes on writing to a

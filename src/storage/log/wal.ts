@@ -1,7 +1,7 @@
 /**
  * The write-ahead log while it is open. Only one write is in flight. Appends that arrive meanwhile
  * wait and share the next write (group commit). A write ends when it is on disk, because segments
- * are opened with O_DSYNC. Then the index is updated and the callbacks are called in order. A write
+ * are opened `dataSync`. Then the index is updated and the callbacks are called in order. A write
  * without disk space waits (`disk-space-guard.ts`). Any other failure is fatal, and no callback is
  * called any more (docs/design/storage.md). `open-wal.ts` creates and opens logs, `batch.ts` has
  * the format of batches, and `wal-reader.ts` reads them.

@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { QuorateError, unlessThrown } from '../../base/errors.ts';
+import { checkSystem } from '../disk/node-disk.ts';
 import { loadAddon } from './lmdb-file.ts';
 
 /** The key of a global function that unpacks the addon and returns its path. Only the
@@ -26,6 +27,7 @@ let loaded: string | undefined;
  * @throws QuorateError if there is none that works here, with what to do
  */
 export function addonPath(): string {
+  checkSystem();
   const unpacked = (globalThis as { [unpack]?: () => string })[unpack]?.();
   loaded ??=
     unpacked === undefined
@@ -43,7 +45,7 @@ export function installedAddon(from: string, load = loadAddon): string {
   if (directory === null) {
     const message =
       `the storage engine ${name} is missing; install Quorate with its optional dependencies, ` +
-      'on Linux, macOS or Windows for x64 or arm64';
+      'on Linux or macOS for x64 or arm64';
     throw new QuorateError('DISK_FAILED', message);
   }
   const version = versionIn(directory);

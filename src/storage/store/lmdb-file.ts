@@ -349,8 +349,6 @@ function encodeInstruction(
 }
 
 function systemErrorName(code: number): string {
-  const windowsDiskFull = 112;
-  if (process.platform === 'win32') return code === windowsDiskFull ? 'ENOSPC' : 'EIO';
   return Object.entries(constants.errno).find(([, number]) => number === code)?.[0] ?? 'EIO';
 }
 

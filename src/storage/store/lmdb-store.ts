@@ -19,6 +19,7 @@ import type {
 } from '../../base/store.ts';
 import type { StoreImage, StoreInFile } from '../../base/store-image.ts';
 import { isOutOfSpace } from '../disk/disk.ts';
+import { spaceOf } from '../disk/node-disk.ts';
 import { addonPath } from './addon-path.ts';
 import { FileImage, storeFormat } from './file-image.ts';
 import { tailBytesOf } from './file-tail.ts';
@@ -313,8 +314,7 @@ export class LmdbStore implements Store, StoreRoom, StoreInFile {
 
   /** The disk space that a copy of the rows may take, bytes. The copy needs its own room too. */
   async #diskBytes(): Promise<number> {
-    const { bavail, bsize } = await statfs(this.#directory);
-    return bavail * bsize - this.#roomBytes;
+    return spaceOf(await statfs(this.#directory)).freeBytes - this.#roomBytes;
   }
 
   async #shrink(): Promise<void> {

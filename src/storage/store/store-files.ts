@@ -187,9 +187,8 @@ export function removeFile(path: string): void {
   for (const each of [path, `${path}-lock`]) fs.rmSync(each, { force: true });
 }
 
-/** Syncs a directory, so that the names in it are on disk. Windows needs no such sync. */
+/** Syncs a directory, so that the names in it are on disk. */
 export function syncDirectory(directory: string): void {
-  if (process.platform === 'win32') return;
   const descriptor = fs.openSync(directory, 'r');
   try {
     fs.fsyncSync(descriptor);

@@ -23,6 +23,7 @@ import {
   memoryBudget,
   memoryBytesAdvised,
 } from '../../server/settings/memory-budget.ts';
+import { spaceOf } from '../../storage/disk/node-disk.ts';
 import { type Finding, finding } from './finding.ts';
 import { probeMulticast } from './multicast.ts';
 
@@ -79,8 +80,7 @@ export async function checkSpace(
   statfs = fs.statfs,
 ): Promise<Finding> {
   const stats = await statfs(existing(path.resolve(data))).catch(() => null);
-  const diskBytes = stats === null ? 0 : stats.blocks * stats.bsize;
-  const freeBytes = stats === null ? 0 : stats.bavail * stats.bsize;
+  const { totalBytes: diskBytes = 0, freeBytes = 0 } = stats === null ? {} : spaceOf(stats);
   if (diskBytes > 0 && freeBytes < freeBytesMin) {
     const message = `only ${mebibytes(freeBytes)} of the disk are free: enlarge it, or free space`;
     return finding('space', 'warning', message);

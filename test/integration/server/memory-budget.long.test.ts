@@ -59,7 +59,7 @@ test('a server at its bound rejects what adds, takes what frees, and goes on', a
 });
 
 test('the doctor warns of a large disk that is nearly full', async () => {
-  const statfs = async () => ({ bsize: 2 ** 20, blocks: 1_000_000, bavail: 10 });
+  const statfs = async () => ({ frsize: 2 ** 20, blocks: 1_000_000, bavail: 10 });
   const space = await checkSpace({ data: directory, stateBytesMax: null }, statfs as never);
   assert.match(space.message, 'only 10 MiB of the disk are free');
 });

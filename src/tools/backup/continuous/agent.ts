@@ -14,6 +14,7 @@ import { hasCode } from '../../../base/errors.ts';
 import { nodeClock } from '../../../base/node-clock.ts';
 import { formatSize, mebibyte } from '../../../base/text/units.ts';
 import { saveByCommand } from '../../../server/backup/commands.ts';
+import { spaceOf } from '../../../storage/disk/node-disk.ts';
 import { temporaryPath } from '../../temporary-path.ts';
 import type { BackupSummary } from '../backup.ts';
 import { withDeadline } from './retrying-store.ts';
@@ -100,8 +101,7 @@ async function takeBackup(
   const file = path.join(directory.path, 'full.backup');
   const tooFull = new AbortController();
   const checkFreeSpace = (): void => {
-    const { bavail, bsize } = fs.statfsSync(path.dirname(directory.path));
-    if (bavail * bsize >= freeBytesMin) return;
+    if (spaceOf(fs.statfsSync(path.dirname(directory.path))).freeBytes >= freeBytesMin) return;
     const message = `a full backup leaves less than ${formatSize(freeBytesMin)} free`;
     const advice = `free some space for ${directory.path}, or set TMPDIR to another disk`;
     tooFull.abort(new Error(`${message}: ${advice}`));
