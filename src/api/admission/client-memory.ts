@@ -274,7 +274,8 @@ export class Account {
   /** The bytes that the client has sent and read since `progressAt`. */
   #movedBytes = 0;
   readonly #abandoned: Amounts = { transit: 0, kept: 0 };
-  #isClosed = false;
+  /** Whether the connection has ended. */
+  isClosed = false;
 
   constructor(memory: ClientMemory, disconnect: () => void) {
     this.#memory = memory;
@@ -337,7 +338,7 @@ export class Account {
    * @returns a function that cancels the wait */
   wait(bytes: number | undefined, resume: () => void): () => void {
     const waiter = { bytes, resume };
-    if (this.#isClosed) return () => undefined;
+    if (this.isClosed) return () => undefined;
     this.#waiters.add(waiter);
     this.#memory.waiting.add(this);
     this.#memory.checkLater();
@@ -385,7 +386,7 @@ export class Account {
   /** Reserves bytes for a request or reply in transit, even if the pool is full. Callers that can
    * wait ask `hasRoom` first. */
   reserve(bytes: number): void {
-    if (this.#isClosed || bytes === 0) return;
+    if (this.isClosed || bytes === 0) return;
     if (this.transitBytes === 0) {
       this.#memory.holding.add(this);
       this.progress(progressBytes);
@@ -397,7 +398,7 @@ export class Account {
   /** Releases bytes in transit. The release counts as progress, so the client is not taken for
    * stalled. */
   release(bytes: number): void {
-    if (this.#isClosed || bytes === 0) return;
+    if (this.isClosed || bytes === 0) return;
     this.transitBytes -= bytes;
     this.#pools.transit.used -= bytes;
     this.#memory.freed();
@@ -436,14 +437,14 @@ export class Account {
   /** Reserves memory for an open call or watch.
    * @returns false: there is no room, and nothing was reserved */
   tryReserveKept(bytes: number): boolean {
-    if (this.#isClosed || !this.hasKeptRoom(bytes)) return false;
+    if (this.isClosed || !this.hasKeptRoom(bytes)) return false;
     this.keptBytes += bytes;
     this.#pools.kept.used += bytes;
     return true;
   }
 
   releaseKept(bytes: number): void {
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     this.keptBytes -= bytes;
     this.#pools.kept.used -= bytes;
   }
@@ -473,7 +474,7 @@ export class Account {
   close(): void {
     this.release(this.transitBytes);
     this.releaseKept(this.keptBytes);
-    this.#isClosed = true;
+    this.isClosed = true;
     this.#waiters.clear();
     this.#memory.waiting.delete(this);
   }

@@ -10,6 +10,8 @@
  * - The server is drained, or lags behind the other members. It still serves, so it only asks
  *   clients to move. It does not ask operators, who may mean this very server.
  *
+ * A client stays while it waits for something that another server could not continue.
+ *
  * Also tells clients when their choice of a server may be outdated, so that they need not poll.
  */
 
@@ -54,6 +56,9 @@ export interface RedirectedClient {
   /** Whether the client has called a method that is not one of those for operators
    * (`forOperators`). */
   readonly usesData: boolean;
+  /** Whether the client is taking a backup, or all its open calls are answered by this server
+   * without a leader. After a move such work would begin again, and in an outage never end. */
+  readonly needsThisServer: boolean;
   /** Tells the client that the cluster's status has changed, so that it may choose another
    * server. */
   statusChanged(): void;
@@ -138,6 +143,7 @@ export class Redirects {
     let sent = 0;
     for (const [client, connectedAtMillis] of clients) {
       if (this.#redirected.has(client) || now - connectedAtMillis < newClientMillisMax) continue;
+      if (client.needsThisServer) continue;
       this.#redirected.add(client);
       client.goAway(error, addresses, false);
       sent += 1;

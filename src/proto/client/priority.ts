@@ -21,3 +21,12 @@ export const withPriority: ReadonlySet<string> = new Set([
   ...forOperators,
   ...['Check', 'RenewLeases', 'KeepAlive', 'LeaseKeepAlive', 'Batch'],
 ]);
+
+/** The methods that a server answers without a leader, besides the stale reads. */
+export const withoutLeader: ReadonlySet<string> = new Set([
+  'Status',
+  'Members',
+  'ConsoleLink',
+  'Top',
+  'DisconnectClient',
+]);

@@ -39,6 +39,8 @@ interface Backup {
   readonly snapshot: OutgoingSnapshot;
   /** When the backup ends unless its client asks again, monotonic milliseconds. */
   endsAt: number;
+  /** The connection of the client's last request. */
+  connection?: BackupAsked['connection'];
   /** The length of the log after the snapshot when the backup began, bytes. */
   readonly logBytes: number;
 }
@@ -58,12 +60,13 @@ export class Backups {
 
   /** Answers a client with the next frame of its backup: first the offer, which describes the
    * backup, then the part after what the client has. */
-  ask({ backup: key, after }: BackupAsked, answer: Answer): void {
+  ask({ backup: key, after, connection }: BackupAsked, answer: Answer): void {
     const backup = this.#backups.get(key) ?? (after === null ? this.#begin(key) : null);
     if (backup === null) {
       return answer({ ok: false, error: after === null ? tooMany : unknownBackup });
     }
     backup.endsAt = this.#now + idleMillisMax;
+    backup.connection = connection;
     if (after === null) answer({ ok: true, value: encodeTransfer(backup.snapshot.offer(key)) });
     else this.#read(key, backup, after, answer);
   }
@@ -86,8 +89,12 @@ export class Backups {
     return this.#deps.clock.monotonicMillis();
   }
 
-  /** Begins a backup. Returns null if too many backups are in progress. */
+  /** Begins a backup. Returns null if too many backups are in progress. A backup whose client has
+   * disconnected may be continued, but only until its place is needed. */
   #begin(key: number): Backup | null {
+    for (const [other, { connection }] of this.#backups) {
+      if (this.#backups.size >= backupsMax && connection?.isClosed) this.#end(other);
+    }
     if (this.#backups.size >= backupsMax) return null;
     const snapshot = new OutgoingSnapshot(key, this.#deps);
     const backup = { snapshot, endsAt: 0, logBytes: this.#deps.logBytesAfter(snapshot.index) };
@@ -107,7 +114,8 @@ export class Backups {
         return answer({ ok: false, error: { ...unknownBackup, message } });
       }
       if (found === null) {
-        return this.#deps.clock.afterTurn(() => this.ask({ backup: key, after }, answer));
+        const again = { backup: key, after, connection: backup.connection };
+        return this.#deps.clock.afterTurn(() => this.ask(again, answer));
       }
       const part = { ...found.body, transfer: key };
       if (isLastPart(part)) backup.endsAt = this.#now + lastMillisMax;

@@ -79,6 +79,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
   readonly token = undefined;
   isClosed = false;
   hasWritten = false;
+  /** Whether the call has one response, for which this server needs no leader. */
+  isLocal = false;
   movedBytes = 0;
   /** How much the call counts against its stream's limit of concurrent reads; 0: it is no running
    * read. */

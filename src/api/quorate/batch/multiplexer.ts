@@ -12,9 +12,9 @@ import { assert } from '../../../base/assert.ts';
 import { Queue } from '../../../base/collections/queue.ts';
 import { type ErrorInfo, queuedTooLong } from '../../../base/errors.ts';
 import { loginBytesMax, readMillisMax } from '../../../base/limits.ts';
-import { forOperators, withPriority } from '../../../proto/client/priority.ts';
+import { forOperators, withoutLeader, withPriority } from '../../../proto/client/priority.ts';
 import { addressesForRemote, errorForRemote } from '../../../proto/client/remote-view.ts';
-import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import { catchFailure } from '../../../proto/grpc/grpc-status.ts';
 import {
   type Decoded,
@@ -142,6 +142,8 @@ export class Multiplexer
   #statuses = 0;
   #overtakers = 0;
   #isStatusNew = false;
+  /** True from the first frame of a backup until the client uses data. */
+  #isBackingUp = false;
 
   /** @param clientsMax the limit of clients, if the server had reached it before this stream */
   constructor(call: Call<v1.BatchResponse>, deps: MultiplexerDeps, clientsMax: number | null) {
@@ -162,6 +164,11 @@ export class Multiplexer
 
   get hasReaders(): boolean {
     return this.open.follows + this.open.watches > 0;
+  }
+
+  get needsThisServer(): boolean {
+    const local = this.#calls.values().reduce((sum, { isLocal }) => sum + Number(isLocal), 0);
+    return this.#isBackingUp || (local > 0 && local === this.open.requests && !this.hasReaders);
   }
 
   get queuedBytes(): number {
@@ -264,6 +271,7 @@ export class Multiplexer
   /** Queues the response of a call.
    * @returns the length of the encoded response; null: there is no memory for it yet */
   respond(call: BatchedCall, type: MessageType, message: object): number | null {
+    this.#isBackingUp ||= type === v1.BackupResponse;
     const sharedBytes = this.#results.share(call.id, message);
     if (sharedBytes !== null) return sharedBytes;
     const response = encode(type, message);
@@ -436,6 +444,7 @@ export class Multiplexer
       return this.fail(id, { code: 'BAD_REQUEST', message });
     }
     this.usesData ||= !forOperators.has(name);
+    this.#isBackingUp &&= forOperators.has(name);
     const kind = kindOf(name, method);
     const rejection = this.#login?.error ?? this.#overload(item, kind, nowMillis);
     if (rejection !== null) return this.#reject(item, rejection);
@@ -486,6 +495,8 @@ export class Multiplexer
     const moreBytes = kind === 'requests' ? decodedBytes(request) : 2 * bytes.length;
     const held = this.#reserve(kind, bytes.length + moreBytes);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
+    const { stale, maxStalenessMillis } = request as Partial<v1.GetRequest>;
+    call.isLocal = kind === 'requests' && (stale === true || withoutLeader.has(item.method));
     call.movedBytes = bytes.length;
     if (kind !== 'requests') call.waitsUntil = this.#deps.clock.monotonicMillis() + readMillisMax;
     this.#calls.set(id, call);
@@ -516,7 +527,6 @@ export class Multiplexer
       this.#readWeight += call.weight;
       // Only a stale read must wait for what the client has seen. A linearizable read includes all
       // earlier commits anyway.
-      const { stale, maxStalenessMillis } = request as Partial<v1.GetRequest>;
       if (stale === true || maxStalenessMillis != null) handleWhenSeen();
       else handle();
     });

@@ -101,7 +101,7 @@ function backupMethods(replica: Backend['replica']) {
       reads: manyRows,
       handle: (request, call) => {
         const answer = orFail(call, (frame: Uint8Array) => call.reply({ frame }));
-        replica.backup(request, consistencyOf(request), answer);
+        replica.backup({ ...request, connection: call.account }, consistencyOf(request), answer);
       },
     },
     readLog: {

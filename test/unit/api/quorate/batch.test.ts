@@ -452,6 +452,33 @@ test('a server without a leader sends its clients elsewhere, once', async () => 
   assert.not.ok(talker.isClosed);
 });
 
+test('without a leader, a client stays for its backup, until it uses data', async () => {
+  const talker = new Talker();
+  await talker.settle();
+  talker.replica.backup = (_asked, _consistency, answer) => answer({ ok: true, value: key });
+  await talker.exchange(call(1, 'backup', { backup: 1 }));
+  talker.cluster.leader = null;
+  await talker.clock.elapse(5000);
+  await talker.exchange(call(2, 'status'));
+  await talker.clock.elapse(5000);
+  assert.equal(talker.goAways, []);
+  talker.say(call(3, 'getStream'));
+  await talker.clock.elapse(200);
+  assert.equal(talker.goAways, sentOn);
+});
+
+test('without a leader, a client stays for a slow stale read, unless it needs more', async () => {
+  for (const stale of [true, false]) {
+    const talker = new Talker();
+    await talker.settle();
+    talker.replica.tail = () => {};
+    talker.say(call(1, 'getStream', { stale: true }), call(2, 'getStream', { stale }));
+    talker.cluster.leader = null;
+    await talker.clock.elapse(2000);
+    assert.equal(talker.goAways, stale ? [] : sentOn);
+  }
+});
+
 test('costly calls of one message begin in separate turns, in their order', async () => {
   const talker = new Talker();
   await talker.settle();

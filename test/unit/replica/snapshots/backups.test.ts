@@ -155,4 +155,16 @@ test('a damaged store ends its backup, and there are so many at once', () => {
   assert.is(stage.source.openViews, 0);
 });
 
+test('a backup whose client has disconnected gives up its place, once that is needed', () => {
+  const stage = new Stage();
+  for (const backup of [1, 2, 3, 4]) {
+    stage.backups.ask({ backup, after: null, connection: { isClosed: backup > 1 } }, () => {});
+  }
+  assert.is(code(stage.ask(2, beginning)), 'ok');
+  const begun = [5, 6, 7].map((backup) => code(stage.ask(backup, null)));
+  assert.equal(begun, ['ok', 'ok', 'BAD_REQUEST']);
+  const continued = [1, 2, 3, 4].map((backup) => code(stage.ask(backup, beginning)));
+  assert.equal(continued, ['ok', 'ok', 'NOT_FOUND', 'NOT_FOUND']);
+});
+
 test.run();
