@@ -3,13 +3,15 @@
  * how long the command may run. The guard sends the signals that stop it (tools/guard). Unless
  * the command reads from the terminal, it has a process group of its own.
  *
- * Invariant: the guard has an order for a command before the command starts.
+ * Invariants: the guard has an order for a command before the command starts. A command that is
+ * being stopped has not ended while a process of it runs that no signal could reach.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { basename, delimiter, join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError, unlessThrown } from '../../base/errors.ts';
 import type { Guard } from '../../tools/guard/guard.ts';
 import { machineMillis, type Order, type Report } from '../../tools/guard/guard-messages.ts';
@@ -31,6 +33,9 @@ const outliveMillisMax = 10_000;
 
 /** Time between two checks of how long a lease certainly lasts, milliseconds. */
 const checkMillis = 50;
+
+/** Time between two searches for processes of other users, milliseconds. Each reads all of /proc. */
+const foreignMillis = 250;
 
 /** The exit code of shells for a command that was not found. */
 const notFoundCode = 127;
@@ -74,6 +79,8 @@ export class ChildCommand {
   #outlivedAtMillis = Number.POSITIVE_INFINITY;
   #order: Order;
   #wasSignalled = false;
+  /** The processes of the command that are known to belong to another user. */
+  readonly #foreign = new Set<number>();
 
   constructor([file = '', ...args]: readonly string[], options: ChildOptions) {
     const { guard, environment, input, output = 'inherit' } = options;
@@ -111,9 +118,29 @@ export class ChildCommand {
   pass(signal: NodeJS.Signals): void {
     this.#wasSignalled = true;
     const tree = new ProcessTree(this.#order);
+    // Processes of other users are found first. Once their parent has ended, nothing may show that
+    // they belong to the command.
+    tree.send(0);
     if (this.#order.isDetached) tree.sendToGroup(signal);
     else if (signal === 'SIGTERM') tree.send(signal);
-    warnOfForeign([...tree.foreign]);
+    this.#noteForeign(tree.foreign);
+  }
+
+  #noteForeign(pids: Iterable<number>): void {
+    for (const pid of new Set(pids).difference(this.#foreign)) {
+      this.#foreign.add(pid);
+      warn(`process ${pid} of the command belongs to another user: stop it, or let it end`);
+    }
+  }
+
+  /** Waits for the processes of other users, and for all that they start, unless the lock or the
+   * record is lost anyway. */
+  async #outlastForeign(): Promise<void> {
+    const tree = new ProcessTree(this.#order, [...this.#foreign]);
+    const { signal } = this.#options.held;
+    while (this.#foreign.size > 0 && !signal.aborted && tree.search().length > 0) {
+      await pause(foreignMillis);
+    }
   }
 
   async #run(start: () => ChildProcess, file: string, reported: Promise<Report>) {
@@ -130,7 +157,8 @@ export class ChildCommand {
       const isInterrupted = this.#wasSignalled || Boolean(child?.signalCode);
       this.#outlivedAtMillis = machineMillis() + outliveMillisMax;
       this.#tell({ ...this.#deadlines(), state: isInterrupted ? 'interrupted' : 'done' });
-      warnOfForeign((await reported).foreign);
+      this.#noteForeign((await reported).foreign);
+      await this.#outlastForeign();
       clearInterval(checking);
       signal.removeEventListener('abort', this.#check);
     }
@@ -163,12 +191,6 @@ export class ChildCommand {
   #tell(change: Partial<Order>): void {
     this.#order = { ...this.#order, ...change };
     this.#options.guard.update(this.#order);
-  }
-}
-
-function warnOfForeign(pids: readonly number[]): void {
-  for (const pid of pids) {
-    warn(`process ${pid} of the command belongs to another user: stop it yourself`);
   }
 }
 

@@ -49,8 +49,10 @@ export class Guard {
     watched.order = order;
     // If the guard has died, the next one gets the order. So the callback ignores errors.
     if (this.#process !== null) return void this.#process.send(order, () => {});
-    new ProcessTree(order).kill();
-    if (order.state !== 'running') this.#reported({ id: order.id, wasStopped: true, foreign: [] });
+    const tree = new ProcessTree(order);
+    tree.kill();
+    const report = { id: order.id, wasStopped: true, foreign: [...tree.foreign] };
+    if (order.state !== 'running') this.#reported(report);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

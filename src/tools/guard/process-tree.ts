@@ -48,19 +48,20 @@ export class ProcessTree {
   /** The result of the last search. A process stays in it when its parent ends. */
   #known: readonly number[];
 
-  constructor(identity: CommandIdentity) {
+  /** @param known processes that an earlier search has found @default the first process */
+  constructor(identity: CommandIdentity, known = identity.pid === null ? [] : [identity.pid]) {
     this.#identity = identity;
-    this.#known = identity.pid === null ? [] : [identity.pid];
+    this.#known = known;
   }
 
   /** Whether any process of the command still runs. */
   exists(): boolean {
-    return listProcesses(this.#known).length > 0 || this.#search().length > 0;
+    return listProcesses(this.#known).length > 0 || this.search().length > 0;
   }
 
-  /** Sends a signal to each process, once. */
-  send(signal: NodeJS.Signals): void {
-    for (const pid of this.#search()) this.#sendTo(pid, signal);
+  /** Sends a signal to each process, once. The signal 0 only finds the `foreign` ones. */
+  send(signal: NodeJS.Signals | 0): void {
+    for (const pid of this.search()) this.#sendTo(pid, signal);
   }
 
   /** Kills all processes. They are stopped first, so that none starts another one unseen. */
@@ -68,7 +69,7 @@ export class ProcessTree {
     this.sendToGroup('SIGSTOP');
     const stopped = new Set<number>();
     for (let searches = 0; searches < searchesMax; searches++) {
-      const added = this.#search().filter((pid) => !stopped.has(pid));
+      const added = this.search().filter((pid) => !stopped.has(pid));
       if (added.length === 0) break;
       for (const pid of added) {
         stopped.add(pid);
@@ -85,7 +86,7 @@ export class ProcessTree {
     if (pid !== null && isDetached) this.#sendTo(-pid, signal);
   }
 
-  #sendTo(pid: number, signal: NodeJS.Signals): void {
+  #sendTo(pid: number, signal: NodeJS.Signals | 0): void {
     try {
       process.kill(pid, signal);
     } catch (error) {
@@ -94,7 +95,8 @@ export class ProcessTree {
     }
   }
 
-  #search(): readonly number[] {
+  /** Finds the processes of the command that still run. */
+  search(): readonly number[] {
     const { id, pid: first, isDetached, startTicksMin } = this.#identity;
     // Older processes are left out: reading the environment of one that hangs would hang too.
     const all = listProcesses().filter(({ startTicks }) => startTicks >= startTicksMin);

@@ -14,7 +14,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { unlessThrown } from '../../../../src/base/errors.ts';
 import type { Client } from '../../../../src/client/client.ts';
-import { terminal, testWith, tool } from '../../../requirements.ts';
+import { root, terminal, testWith, tool } from '../../../requirements.ts';
 import { terminalMaker } from '../../../support/process/commands.ts';
 import { eventually } from '../../../support/process/eventually.ts';
 import { Servers, within } from '../../../support/process/servers.ts';
@@ -180,6 +180,27 @@ test('without a terminal, a long command goes on after SIGHUP', async () => {
   child.kill();
   await exited;
   assert.match(String(printed), 'seen = after');
+});
+
+testWith(root, tool('setpriv', 'system'))('a lock outlasts a step of another user', async () => {
+  const file = join(servers.directory, 'foreign');
+  const step = `setpriv --reuid 65534 setsid env -i sleep 120 & echo $! >${file}; wait`;
+  const line = ['lock', 'foreign', '-t', `${servers.all[0]?.address}`, '--', 'sh', '-c', step];
+  // Without this capability, root may not signal the processes of other users.
+  const words = ['--bounding-set', '-kill', process.execPath, program, ...line];
+  const wrapper = spawn('setpriv', words, { stdio: 'ignore' });
+  const pid = () => Number(unlessThrown(() => fs.readFileSync(file, 'utf8')));
+  await eventually('the step', () => procFile(pid(), 'comm') === 'sleep\n');
+  try {
+    wrapper.kill();
+    // Processes that outlive their command are killed after ten seconds.
+    const taken = await client.lock('foreign', { waitMillis: 13_000 }).catch(() => null);
+    assert.equal([taken, wrapper.exitCode], [null, null]);
+  } finally {
+    process.kill(pid());
+  }
+  assert.equal(await once(wrapper, 'exit'), [143, null]);
+  assert.equal((await client.lockStatus('foreign')).holders, []);
 });
 
 test.run();
