@@ -350,6 +350,10 @@ export class RunningServer implements ServerRun {
     return this.#node.api.status();
   }
 
+  othersBackupTimes(): readonly number[] {
+    return this.#node.othersBackupTimes();
+  }
+
   isReady(): Promise<boolean> {
     return isReady(this.#node.api);
   }

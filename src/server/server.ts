@@ -12,6 +12,7 @@ import { createClientDialer } from '../client/connection/client-dialer.ts';
 import { Timeline } from '../console/backend/timeline.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
+import { checkSystem } from '../storage/disk/node-disk.ts';
 import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
 import { localStreams } from '../transport/network/local-stream.ts';
 import type { ClientDialer } from '../transport/transport.ts';
@@ -107,6 +108,7 @@ export async function startServer(
   given: ServerConfig,
   surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
+  checkSystem();
   const timeline = new Timeline(nodeClock);
   const log = timeline.tee(surroundings.log);
   const { fatal, giveUp } = surroundings;
@@ -128,7 +130,8 @@ export async function startServer(
   const shared = { log, security, meters, timeline, sockets, usages, waiting, saveBackup: save };
   const store = () => directory.store;
   const fronts = createFronts(config, { ...shared, store, clusterName: () => status().cluster });
-  const backups = await continuousBackups(config, { clock: nodeClock, log, status }, connection);
+  const othersTimes = () => supervisor.run.othersBackupTimes();
+  const backups = await continuousBackups(config, { log, status, othersTimes }, connection);
   const reports = {
     error: () => supervisor.error,
     backups: backups === null ? undefined : () => backups.report,

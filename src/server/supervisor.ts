@@ -54,6 +54,8 @@ export interface ServerRun extends UsageSource {
   /** The servers that wait for this cluster's secret, as they describe themselves. */
   readonly waiting: readonly { readonly name: string; readonly address: string }[];
   status(): ClusterStatus;
+  /** The time of the newest full backup that each other member with backups knows. */
+  othersBackupTimes(): readonly number[];
   /** Checks once whether the server is a member, has caught up, and has a leader. */
   isReady(): Promise<boolean>;
   /** Serves a client's stream. */

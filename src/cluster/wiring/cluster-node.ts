@@ -601,6 +601,14 @@ export class ClusterNode {
     return { ok: true, value: replica };
   }
 
+  /** The `MemberRecord.backupAt` of each other member that takes backups. */
+  othersBackupTimes(): readonly number[] {
+    const others = this.#status().members.filter(
+      ({ peerId }) => peerId !== this.#deps.transport.self,
+    );
+    return others.flatMap(({ peerId }) => this.#gossip.record(peerId)?.backupAt ?? []);
+  }
+
   #status(): ClusterStatus {
     const status = clusterStatus({
       peers: this.#peers,

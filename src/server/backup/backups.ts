@@ -6,14 +6,17 @@
  *
  * Invariants: the server waits for the agent only when it stops, and not for long. The alarm
  * depends only on the age of the newest state that can be restored, whatever makes that state old.
- * Without such a state, the age counts from the start of the duty.
+ * Without such a state, the age counts from the start of the duty. The alarm is also on while the
+ * servers do not see the same store, because a restore from one of them may then be old.
  */
 
 import { rm } from 'node:fs/promises';
 import * as path from 'node:path';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { backupErrorBytesMax } from '../../base/encoding/text-limits.ts';
+import { futureBackupMillisMax } from '../../base/limits.ts';
 import type { Log } from '../../base/log.ts';
+import { nodeClock } from '../../base/node-clock.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import type { MemberRecord } from '../../transport/messages/member-record.ts';
@@ -50,10 +53,16 @@ const restartMillis = 1000;
  * seconds. */
 const silentSecondsMax = 30;
 
+const unshared =
+  "another server's backups are not in this server's store: they are lost, or backup-to is not " +
+  'one place that all servers share';
+
 export interface BackupsDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly status: () => ClusterStatus;
+  /** The `backupAt` that each other member with backups gossips. */
+  readonly othersTimes: () => readonly number[];
   /** Runs the process that ships backups until it fails, or the signal in `options` ends it. */
   readonly runAgent: (options: CommandOptions) => Promise<void>;
 }
@@ -89,6 +98,11 @@ export class Backups {
   /** The first of the members on duty, and since when it is that, in monotonic milliseconds. */
   #first: { readonly name: string | undefined; readonly since: number } | null = null;
   #fullAt = 0;
+  /** The cluster to which `#fullAt` and `#isUnshared` belong. */
+  #clusterId: string | null = null;
+  /** True since the store has lacked a full backup of another server, until another server has seen
+   * the newest one in this store. In an alarm the next member ships too, and so settles that. */
+  #isUnshared = false;
   #alarm: string | null = null;
   #timer: Timer | null = null;
   /** Makes the running backup agent ship at once. */
@@ -129,7 +143,8 @@ export class Backups {
     this.#timer?.cancel();
     if (this.#duty === null) return;
     const { appliedIndex } = status();
-    const mayWork = this.#alarm === null && this.#duty.startAt === null;
+    const mayWork =
+      (this.#alarm === null || this.#alarm === unshared) && this.#duty.startAt === null;
     const isShipped = await new Promise<boolean>((resolve) => {
       if (!mayWork) return resolve(false);
       const late = clock.after(finishMillisMax, () => resolve(false));
@@ -161,6 +176,7 @@ export class Backups {
   #poll(): void {
     const { clock, status } = this.#deps;
     const { backup, self, clusterId } = status();
+    this.#checkShared(clusterId);
     const rank = backup?.shippers.indexOf(self.name) ?? -1;
     if (rank === -1 || clusterId !== this.#duty?.clusterId) this.stopAgent();
     const now = clock.monotonicMillis();
@@ -183,7 +199,17 @@ export class Backups {
     const millis = now - duty.restorableAt;
     if (rank === 0) this.#lag = { clusterId, millis, error: duty.error };
     const reason = duty.error ?? 'the store is too slow, or does not answer';
-    this.#setAlarm(millis > lateMillis ? reason : null);
+    this.#setAlarm(millis > lateMillis ? reason : this.#isUnshared ? unshared : null);
+  }
+
+  /** Ends the doubt about the store once another server has seen its newest full backup, or no
+   * other server takes backups. */
+  #checkShared(clusterId: string | null): void {
+    if (clusterId !== this.#clusterId) [this.#fullAt, this.#isUnshared] = [0, false];
+    this.#clusterId = clusterId;
+    if (!this.#isUnshared) return;
+    const times = this.#deps.othersTimes();
+    this.#isUnshared = times.length > 0 && (this.#fullAt === 0 || !times.includes(this.#fullAt));
   }
 
   /** Follows the lag while another member is the first on duty. If that member has had no alarm for
@@ -197,6 +223,9 @@ export class Backups {
   #startAgent(duty: Duty): void {
     const { clock, log, runAgent } = this.#deps;
     duty.startAt = null;
+    // The agent's first listing of the store must show what other servers have stored before.
+    const latest = clock.wallMillis() + futureBackupMillisMax;
+    let expectedAt = Math.max(0, ...this.#deps.othersTimes().filter((at) => at < latest));
     const printed = (report: AgentReport): void => {
       if ('notDeleted' in report) {
         return log.warn({ reason: report.notDeleted }, 'old backups could not be deleted');
@@ -209,7 +238,11 @@ export class Backups {
         return log.warn({}, 'the store of the backups has no conditional writes');
       }
       const { fullAt, ageMillis, error, index } = report;
-      if (index !== undefined) this.#shipped(index);
+      if (index !== undefined) {
+        this.#shipped(index);
+        if (fullAt < expectedAt) [this.#isUnshared, this.#fullAt] = [true, fullAt];
+        expectedAt = 0;
+      }
       duty.error = error;
       if (ageMillis !== null) duty.restorableAt = clock.monotonicMillis() - ageMillis;
       if (fullAt === 0 || fullAt === this.#fullAt) return;
@@ -244,7 +277,7 @@ export class Backups {
  * @param connection returns the options with which a command reaches the server */
 export async function continuousBackups(
   config: ServerConfig,
-  deps: Omit<BackupsDeps, 'runAgent'>,
+  deps: Omit<BackupsDeps, 'runAgent' | 'clock'>,
   connection: () => readonly string[],
 ): Promise<Backups | null> {
   const { backupTo, backupEvery, backupRetention, backupKeyFile } = config;
@@ -258,7 +291,7 @@ export async function continuousBackups(
   if (backupKeyFile !== null) args.push('--key-file', backupKeyFile);
   const runAgent = (options: CommandOptions) =>
     runSnapshotCommand([...args, ...connection()], options);
-  return new Backups({ ...deps, runAgent });
+  return new Backups({ ...deps, clock: nodeClock, runAgent });
 }
 
 /** The directory in which a full backup is written and verified. Unless TMPDIR is set, it is inside

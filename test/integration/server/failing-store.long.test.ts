@@ -85,6 +85,7 @@ class Run {
       clock: this.clock,
       log: this.log,
       status: () => status as unknown as ClusterStatus,
+      othersTimes: () => [],
       runAgent: ({ printed }) => {
         this.#report = printed as (report: AgentReport) => void;
         return new Promise(() => {});

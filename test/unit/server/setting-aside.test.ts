@@ -156,6 +156,7 @@ test('a clock that was set back makes no young log the oldest', () =>
 
 /** A life whose course the test decides. */
 class PuppetRun implements ServerRun {
+  readonly othersBackupTimes = () => [];
   readonly waiting = [];
   readonly addresses: readonly string[] = ['here:1'];
   readonly ended: Promise<ServerRunEnd>;

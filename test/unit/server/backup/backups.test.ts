@@ -32,6 +32,10 @@ class Stage {
   dead: readonly number[] = [];
   clusterId = 'first';
   fullAt = this.clock.wallMillis();
+  /** The newest full backup that a server's agent finds, if its store is not the shared one. */
+  readonly ownFullAt = new Map<number, number>();
+  /** Whether agents report how far they have shipped. */
+  reportsIndex = false;
   /** The age of the newest restorable state, as agents without an error report it. */
   ageMillis = 0;
   starts = 0;
@@ -51,7 +55,9 @@ class Stage {
       for (const [id, { printed }] of this.agents) {
         const error = this.errors.get(id);
         const ageMillis = error === undefined ? this.ageMillis : null;
-        if (error !== null) printed({ fullAt: this.fullAt, ageMillis, error: error ?? null });
+        const fullAt = this.ownFullAt.get(id) ?? this.fullAt;
+        const shipped = this.reportsIndex && { index: 7 };
+        if (error !== null) printed({ fullAt, ageMillis, error: error ?? null, ...shipped });
       }
       await nextTurn();
     }
@@ -72,7 +78,15 @@ class Stage {
         signal?.addEventListener('abort', () => fail(signal.reason));
       });
     const { clock, log } = this;
-    const backups = new Backups({ clock, log, runAgent, status: () => this.#status(id) });
+    const othersTimes = () =>
+      this.servers.toSpliced(id - 1, 1).map(({ report }) => report.backupAt ?? 0);
+    const backups = new Backups({
+      clock,
+      log,
+      runAgent,
+      othersTimes,
+      status: () => this.#status(id),
+    });
     backups.start();
     return backups;
   }
@@ -230,6 +244,40 @@ test('a backup from the future has no age', async () => {
   stage.fullAt += 86_400_000;
   await stage.pass(1);
   assert.equal([stage.backup.ageMillis, stage.backup.server], [null, null]);
+});
+
+/** The lead moves to s2, which finds an empty store, and puts a full backup there. */
+async function withEmptyStore(): Promise<Stage> {
+  const stage = new Stage();
+  stage.reportsIndex = true;
+  await stage.pass(5);
+  stage.ownFullAt.set(2, 0);
+  stage.leader = 2;
+  await stage.pass(1);
+  stage.ownFullAt.set(2, stage.clock.wallMillis());
+  await stage.pass(1);
+  assert.match(String(stage.backup.error), /not one place that all servers share$/);
+  return stage;
+}
+
+test('a store that only one server sees is an alarm, whoever leads later', async () => {
+  const stage = await withEmptyStore();
+  stage.ownFullAt.set(3, stage.fullAt + 1).set(4, stage.fullAt + 2);
+  for (const leader of [2, 1, 2, 4]) {
+    stage.leader = leader;
+    await stage.pass(200);
+    assert.match(String(stage.backup.error), /not one place/, `s${leader}`);
+  }
+});
+
+test('if a shared store was emptied, the alarm ends when another server sees it', async () => {
+  const stage = await withEmptyStore();
+  stage.fullAt = stage.ownFullAt.get(2) as number;
+  await stage.pass(62);
+  assert.equal([stage.backup.error, stage.running], [null, [2]]);
+  stage.leader = 3;
+  await stage.pass(1);
+  assert.is(stage.backup.error, null);
 });
 
 test.run();
