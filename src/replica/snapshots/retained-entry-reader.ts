@@ -1,7 +1,7 @@
 /**
  * Reads the log entries that hold retained (untrimmed) stream records, and nothing else: for the
- * segment cleaner, for followers and for backups. Transactions are reduced to their appends with
- * retained records. Entries that this server does not have are skipped.
+ * segment cleaner, for followers and for backups. Transactions and shared entries are reduced to
+ * their retained records. Entries that this server does not have are skipped.
  *
  * Invariants: a read takes bounded time and memory, however far apart the records are. An entry
  * that cannot be read is never skipped without an error.

@@ -10,13 +10,14 @@ import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { bodyReader, encode } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
+import { unlessThrown } from '../../base/errors.ts';
 import { commandBytesMax } from '../../base/limits.ts';
 import type { SessionTag } from '../../base/sessions/session-tag.ts';
 import { commandVersion, headBytes, sessionTag } from '../command-format.ts';
 import { commandFormats } from '../formats.ts';
 import type { AuthChange } from './auth-commands.ts';
-import { type Command, operationsOf, type SharedEntry } from './commands.ts';
-import type { AppendOp, KeyOp, TxnOp } from './key-commands.ts';
+import { type Command, type KeptRecords, operationsOf } from './commands.ts';
+import type { AppendOp } from './key-commands.ts';
 import { sharedAppends } from './shared-entry.ts';
 
 const writer = new ByteWriter();
@@ -84,6 +85,11 @@ export interface RecordContent {
  * and repeated appends count too. */
 export type RecordsOfCommand = (stream: string, offset: number) => RecordContent | null;
 
+/** The key of the empty records that stand in for removed ones, so that later records keep their
+ * offsets. No real record has this key. */
+const gapKey = '';
+const gap: RecordContent = { data: new Uint8Array(0), key: gapKey };
+
 /** Finds the records in an encoded command. @throws WireError as `decodeCommand` does. */
 export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
   if (bytes[0] === commandFormats.shared.code) return recordsInShared(bytes);
@@ -93,13 +99,13 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
     const { records, key } = write;
     return (_, offset) => (records[offset] === undefined ? null : { data: records[offset], key });
   }
-  const byStream = new Map<string, RecordContent[]>();
+  const byStream = new Map<string, (RecordContent | null)[]>();
   // The entry does not say which branch was executed. But all appends to one stream must be in one
   // branch, so if a stream has records from this entry, all its appends were executed.
   for (const op of operationsOf(write)) {
     if (op.op !== 'append') continue;
     const records = byStream.getOrInsert(op.stream, []);
-    for (const data of op.records) records.push({ data, key: op.key });
+    for (const data of op.records) records.push(op.key === gapKey ? null : { data, key: op.key });
   }
   return (stream, offset) => byStream.get(stream)?.[offset] ?? null;
 }
@@ -119,56 +125,35 @@ function recordsInShared(bytes: Uint8Array): RecordsOfCommand {
 }
 
 /**
- * Shrinks an encoded transaction or shared entry to its appends to the given streams, to save space
- * in the log. `recordsIn` finds these records as before, but the result must never be applied.
+ * Shrinks an encoded transaction or shared entry to the given records, to save space in the log.
+ * `recordsIn` finds these records as before, but the result must never be applied. Successive
+ * records with the same key share an append, so that a record takes the space that the cleaner
+ * expects (streams/retained-records.ts).
  * @returns `bytes` itself if the command is neither, or if no space would be saved.
  * @throws WireError as `decodeCommand` does.
  */
-export function onlyRecords(bytes: Uint8Array, streams: readonly string[]): Uint8Array {
+export function onlyRecords(bytes: Uint8Array, kept: readonly KeptRecords[]): Uint8Array {
   const { txn, writeOnce, shared } = commandFormats;
   if (bytes[0] !== txn.code && bytes[0] !== writeOnce.code && bytes[0] !== shared.code)
     return bytes;
-  const command = decodeCommand(bytes);
-  const inner = command.op === 'writeOnce' ? command.write : command;
-  const write = inner.op === 'shared' ? joinedAppends(inner) : inner;
-  if (write.op !== 'txn') return bytes;
-  const reduced = encodeCommand({ ...onlyAppends(write, new Set(streams)), tag: null });
-  return reduced.length < bytes.length ? reduced : bytes;
-}
-
-/** A transaction that has the records of a shared entry at the same offsets. Successive appends
- * with the same stream and key become one, so that a record takes the space that the cleaner
- * expects (streams/retained-records.ts). */
-function joinedAppends({ writes }: SharedEntry): TxnOp {
-  const success: AppendOp[] = [];
-  const newest = new Map<string, AppendOp & { readonly records: Uint8Array[] }>();
-  for (const write of writes) {
-    if (write.op !== 'append') continue;
-    const { op, stream, key, records } = write;
-    let joined = newest.get(stream);
-    if (joined === undefined || joined.key !== key) {
-      joined = { op, stream, records: [], ...(key !== undefined && { key }) };
-      newest.set(stream, joined);
-      success.push(joined);
+  const recordAt = recordsIn(bytes);
+  const success: (AppendOp & { readonly records: Uint8Array[] })[] = [];
+  const add = (stream: string, { data, key }: RecordContent): void => {
+    const last = success.at(-1);
+    if (last?.stream === stream && last.key === key) last.records.push(data);
+    else success.push({ op: 'append', stream, records: [data], ...(key !== undefined && { key }) });
+  };
+  for (const { stream, spans } of kept) {
+    let offset = 0;
+    for (const [from, end] of spans) {
+      for (; offset < end; offset++)
+        add(stream, (offset >= from && recordAt(stream, offset)) || gap);
     }
-    joined.records.push(...records);
   }
-  return { op: 'txn', compares: [], success, failure: [] };
-}
-
-/** Strips a transaction of everything but its appends to `streams`. The nesting stays, because a
- * flat list of all appends might exceed the format's limit for a list. */
-function onlyAppends({ success, failure }: TxnOp, streams: ReadonlySet<string>): TxnOp {
-  const kept = (op: KeyOp): readonly KeyOp[] => {
-    if (op.op === 'txn') return [onlyAppends(op, streams)];
-    return op.op === 'append' && streams.has(op.stream) ? [op] : [];
-  };
-  return {
-    op: 'txn',
-    compares: [],
-    success: success.flatMap(kept),
-    failure: failure.flatMap(kept),
-  };
+  // The gaps can make a command exceed its limit. Nothing would be saved then.
+  const command = { op: 'txn', tag: null, compares: [], success, failure: [] } as const;
+  const reduced = unlessThrown(() => encodeCommand(command)) ?? bytes;
+  return reduced.length < bytes.length ? reduced : bytes;
 }
 
 /** Overwrites the session tag of an encoded command in place. The command must already have a

@@ -187,6 +187,13 @@ export interface RecordPosition {
   readonly offset: number;
 }
 
+/** The records that one stream retains in one log entry. */
+export interface KeptRecords {
+  readonly stream: string;
+  /** Their offsets (`RecordPosition`), as ascending ranges that exclude their ends. */
+  readonly spans: readonly (readonly [from: number, end: number])[];
+}
+
 /** The operations of a command, without the idempotency key and the transactions around them. Both
  * branches of a transaction are included. Any other command is its own only operation. */
 export function operationsOf(command: Command | KeyOp): readonly (Command | KeyOp)[] {

@@ -12,7 +12,7 @@
 import { assert } from '../../base/assert.ts';
 import { batchRecordsMax } from '../../base/limits.ts';
 import type { Index } from '../../raft/types.ts';
-import type { RecordPosition } from '../commands/commands.ts';
+import type { KeptRecords, RecordPosition } from '../commands/commands.ts';
 import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.ts';
 import { section } from './stream-table.ts';
@@ -130,6 +130,18 @@ export class OffsetIndex {
     const entries = Math.max(0, index - runs.get(run, indexColumn));
     const seq = runs.get(run, seqColumn) + entries * countOf(runs.get(run, extentColumn));
     return Math.max(this.#firstSeq, Math.min(seq, this.#endSeqOf(run)));
+  }
+
+  /** The offsets of the retained records in one log entry. */
+  spansIn(index: Index): KeptRecords['spans'] {
+    const spans: [number, number][] = [];
+    for (let seq = this.seqFrom(index), end = this.seqFrom(index + 1); seq < end;) {
+      const { offset } = this.locate(seq, 1)[0] as RecordPosition;
+      const count = Math.min(end, this.#endSeqOf(this.#lastUpTo(seqColumn, seq))) - seq;
+      spans.push([offset, offset + count]);
+      seq += count;
+    }
+    return spans;
   }
 
   /** Whether a log entry among `first` … `last` contains a retained record of this stream. */

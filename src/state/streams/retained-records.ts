@@ -9,6 +9,7 @@
 import sortedBTree from 'sorted-btree';
 import { firstIndex } from '../../base/collections/search.ts';
 import type { Index } from '../../raft/types.ts';
+import type { KeptRecords } from '../commands/commands.ts';
 import type { EntryRange } from './retained-ranges.ts';
 import { entryOverheadBytes, type Stream } from './stream.ts';
 import type { Streams } from './streams.ts';
@@ -23,9 +24,8 @@ const recordOverheadBytes = 4;
 /** A log entry that contains records which some stream still retains. */
 export interface RetainedEntry {
   readonly index: Index;
-  /** The streams that retain records of this entry; null: the entry was not applied yet, so any
-   * may. */
-  readonly streams: readonly string[] | null;
+  /** The retained records of each stream; null: the entry was not applied yet, so all may be. */
+  readonly streams: readonly KeptRecords[] | null;
 }
 
 /** A point-in-time view of the retained records of all streams. A stream that changes while the
@@ -67,7 +67,11 @@ export class RetainedRecords {
     for (let index = queue.minKey(); index !== undefined; index = queue.minKey()) {
       const streams = queue.get(index) as Stream[];
       queue.delete(index);
-      yield { index, streams: streams.map(({ name }) => name) };
+      const kept = streams.map(({ name, offsets }) => ({
+        stream: name,
+        spans: offsets.spansIn(index),
+      }));
+      yield { index, streams: kept };
       for (const stream of streams) enqueue(stream, index + 1);
     }
     for (let index = Math.max(first, this.index + 1); index <= last; index++) {

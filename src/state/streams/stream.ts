@@ -75,7 +75,7 @@ export class Stream {
   }
 
   /** The index that maps the stream's records to log entries. */
-  get offsets(): Pick<OffsetIndex, 'locate' | 'seqFrom' | 'holdsWithin'> {
+  get offsets(): Pick<OffsetIndex, 'locate' | 'seqFrom' | 'holdsWithin' | 'spansIn'> {
     return this.#runs;
   }
 

@@ -27,9 +27,10 @@ export function checkRecords(
     const store = server?.store ?? null;
     if (!isUp || tracked === null || machine === null || store === null) continue;
     const take = ({ index, streams }: RetainedEntry, entry: Entry | null): void => {
-      for (const stream of streams ?? []) {
-        const record = entry === null ? null : recordsIn(entry.data)(stream, 0);
-        const what = `the record of ${stream} in entry ${index}`;
+      for (const { stream, spans } of streams ?? []) {
+        const offset = (spans.at(-1)?.[1] ?? 0) - 1;
+        const record = entry === null ? null : recordsIn(entry.data)(stream, offset);
+        const what = `record ${offset} of ${stream} in entry ${index}`;
         if (record === null) {
           // Damage may spread by a transfer, and a retention may trim meanwhile.
           const isKept = (machine.streams.locate(stream, 1, 1)[0]?.index ?? index + 1) <= index;

@@ -156,7 +156,8 @@ export class Source {
         for (const index of recorded) {
           if (!isOpen) throw new Error('the view is released');
           if (isEnded()) throw new ViewEndedError();
-          if (index >= first && index <= last) yield { index, streams: ['s'] };
+          if (index >= first && index <= last)
+            yield { index, streams: [{ stream: 's', spans: [[0, 1]] }] };
         }
       },
     };

@@ -56,7 +56,9 @@ class Logged extends Bench {
     const query = { key: 'x', range: [1, 9999], limit: 9999, backwards: false } as const;
     const show = ({ seq, index, offset }: RecordPosition): string => {
       const bytes = this.log.get(index) as Uint8Array;
-      const record = recordsIn(isCleaned ? onlyRecords(bytes, [stream]) : bytes)(stream, offset);
+      const [entry] = machine.retainedRecords().entries({ first: index, last: index });
+      const kept = entry?.streams?.filter((one) => one.stream === stream) ?? [];
+      const record = recordsIn(isCleaned ? onlyRecords(bytes, kept) : bytes)(stream, offset);
       return `${seq} ${record?.key} ${Buffer.from(record?.data ?? [])}`;
     };
     return [machine.streams.locate(stream, 1, 9999), found?.locateKey(query) ?? []].map((all) =>
@@ -195,6 +197,30 @@ test('a write of unbounded work, or one that needs its own index, cannot share',
       (error: unknown) => error instanceof WireError,
     );
   }
+});
+
+test('a cleaned entry has neither refused nor trimmed records, and reports them missing', () => {
+  const bench = new Logged();
+  const writes = [1, 1, 1, 2, 9, 3, 9].map((expectSeq, at): SharedWrite => {
+    const conditions = { expectSeq, fence: null, view: null };
+    const records = [new Uint8Array(1000).fill(at)];
+    return { op: 'append', tag: null, stream: 's', key: `k${at}`, records, conditions };
+  });
+  bench.share(writes);
+  const index = bench.machine.appliedIndex;
+  bench.apply({
+    op: 'changeStream',
+    tag: null,
+    stream: 's',
+    change: { kind: 'trim', beforeSeq: 2 },
+  });
+  const [entry] = bench.machine.retainedRecords().entries({ first: index, last: index });
+  const cleaned = onlyRecords(bench.log.get(index) as Uint8Array, entry?.streams ?? []);
+  const found = writes.map((_, offset) => recordsIn(cleaned)('s', offset));
+  const shown = found.map((record) => record && `${record.key} ${record.data[999]}`);
+  assert.equal(shown, [null, null, null, 'k3 3', null, 'k5 5', null]);
+  assert.ok(cleaned.length < 2200, `${cleaned.length} bytes`);
+  assert.is(onlyRecords(cleaned, entry?.streams ?? []), cleaned);
 });
 
 test.run();
