@@ -156,7 +156,7 @@ export class RunningServer implements ServerRun {
           this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, this.#localClients),
         ...deps.reports,
         strangers: this.#greeter,
-        ...(config.open &&
+        ...((config.open || config.localAccounts.length > 0) &&
           config.secret === null && {
             validateNewcomer: (at) => validateNewcomer(this.#node.api, at),
           }),

@@ -47,8 +47,8 @@ export function listedMembers(
   return [...members, ...[...announced].map((listing) => ({ listing, member: null }))];
 }
 
-/** Why a server with these addresses may not join an open cluster; null: it may. While
- * authentication is on, a newcomer would get around all logins, so it must be announced. */
+/** Why a server with these addresses may not join a cluster that admits others without a secret;
+ * null: it may. While authentication is on, joining would get around all logins. */
 export function validateNewcomer(
   { auth, state }: Pick<ReplicaApi, 'auth' | 'state'>,
   addresses: readonly string[],

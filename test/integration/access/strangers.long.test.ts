@@ -159,30 +159,39 @@ for (const [side, ofFirst, ofSecond, reason] of [
   });
 }
 
-test('an open cluster with authentication on admits only announced servers', async () => {
-  await using first = await ConsoleStage.start({ open: true });
-  const users = new Stage(first.address, first.client);
-  await users.addUser('root', 'root');
-  await users.change({ kind: 'enable' });
-  const announce = async (address: string): Promise<void> => {
-    const headers = { authorization: await users.token('root') };
-    const init = {
-      method: 'POST',
-      headers,
-      body: JSON.stringify({ peerURLs: [`http://${address}`] }),
+for (const [who, options] of [
+  ['any machine', { open: true }],
+  ['another account', { localAccounts: ['all'] }],
+] as const) {
+  test(`with authentication on, ${who} joins only when announced`, async () => {
+    await using first = await ConsoleStage.start(options);
+    const users = new Stage(first.address, first.client);
+    await users.addUser('root', 'root');
+    await users.change({ kind: 'enable' });
+    const announce = async (address: string): Promise<void> => {
+      const headers = { authorization: await users.token('root') };
+      const init = {
+        method: 'POST',
+        headers,
+        body: JSON.stringify({ peerURLs: [`http://${address}`] }),
+      };
+      assert.ok((await fetch(`http://${first.address}/v3/cluster/member/add`, init)).ok);
     };
-    assert.ok((await fetch(`http://${first.address}/v3/cluster/member/add`, init)).ok);
-  };
-  await announce('127.0.0.1:1');
-  await using second = await ConsoleStage.start({ open: true, id: 'two', peers: [first.address] });
-  const advice = `member add NAME --peer-urls http://${second.address}`;
-  const saysWhy = () => String(second.server.status().self.waitingFor).includes(advice);
-  const members = () => first.server.status().members.length;
-  await eventually('it joins, or says why not', () => saysWhy() || members() > 1);
-  assert.is(members(), 1);
-  await announce(second.address);
-  await second.server.ready();
-  assert.is(members(), 2);
-});
+    await announce('127.0.0.1:1');
+    await using second = await ConsoleStage.start({
+      open: true,
+      id: 'two',
+      peers: [first.address],
+    });
+    const advice = `member add NAME --peer-urls http://${second.address}`;
+    const saysWhy = () => String(second.server.status().self.waitingFor).includes(advice);
+    const members = () => first.server.status().members.length;
+    await eventually('it joins, or says why not', () => saysWhy() || members() > 1);
+    assert.is(members(), 1);
+    await announce(second.address);
+    await second.server.ready();
+    assert.is(members(), 2);
+  });
+}
 
 test.run();

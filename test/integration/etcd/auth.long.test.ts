@@ -6,7 +6,6 @@
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../src/base/log.ts';
 import { connect } from '../../../src/client/connect.ts';
 import type { ServerOptions } from '../../../src/server/embed.ts';
 import { failureText, GrpcClient } from '../../support/api/grpc-client.ts';
@@ -184,10 +183,8 @@ test('a server that joins later accepts the same token, and enforces changes at 
     }),
   ));
 
-test('without a login, the library only gets the status, and the log warns', async () => {
-  const warnings: string[] = [];
-  const log = { ...silentLog, warn: (_: object, line: string) => warnings.push(line) };
-  await withServer({ log }, async (root, address) => {
+test('without a login, the library only gets the status', async () => {
+  await withServer({}, async (root, address) => {
     await using library = await connect({ targets: [address] });
     await library.put('a', '1');
     const watched = (async () => {
@@ -205,7 +202,6 @@ test('without a login, the library only gets the status, and the log warns', asy
       assert.is((await client.status()).members.length, 1);
     }
   });
-  assert.is(warnings.filter((line) => /anyone .* can join as a server/.test(line)).length, 1);
 });
 
 test('with the secret, the library is root', async () => {
