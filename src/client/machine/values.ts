@@ -8,6 +8,7 @@
  */
 
 import { invalidInput } from '../../base/errors.ts';
+import { hiddenPartOf } from '../support/hidden-parts.ts';
 
 /** A value that JSON has, or a type with one argument: for a container, its number of items. */
 export type Token = string | number | boolean | null | readonly [string, (string | number)?];
@@ -89,12 +90,15 @@ const tokenWeight = 16;
 /** Takes a value apart. The value must not change before the last slice. */
 export class ValueWriter {
   readonly #what: string;
+  readonly #isState: boolean;
   readonly #open: { readonly items: readonly unknown[]; at: number }[];
   readonly #numbers = new Map<unknown, number>();
 
-  /** @param what names the value in errors */
-  constructor(value: unknown, what: string) {
+  /** @param what names the value in errors
+   * @param isState the value lives on beside its copies, so a getter would make them differ later */
+  constructor(value: unknown, what: string, isState = false) {
     this.#what = what;
+    this.#isState = isState;
     this.#open = [{ items: [value], at: 0 }];
   }
 
@@ -127,8 +131,14 @@ export class ValueWriter {
     const known = this.#numbers.get(value);
     if (known !== undefined) return ['r', known];
     this.#numbers.set(value, this.#numbers.size);
-    const name: string | undefined = Object.getPrototypeOf(value)?.constructor?.name;
+    const name = classOf(value);
     const container = containers.get(name);
+    const isPlain = container !== undefined || leaves.has(name as string);
+    let flaw = isPlain ? hiddenPartOf(value as object) : null;
+    if (this.#isState && container?.items === object.items && !hasOnlyData(value as object)) {
+      flaw = 'a getter, or a property that is not enumerable';
+    }
+    if (flaw) throw invalidInput(`${this.#what} contains ${flaw}, which a copy would not have`);
     if (container !== undefined) {
       const items = container.items(value);
       this.#open.push({ items, at: 0 });
@@ -142,6 +152,21 @@ export class ValueWriter {
     const allowed = 'use plain objects, arrays, Map, Set, Date, Uint8Array and primitive values';
     throw invalidInput(`${this.#what} contains a value of the class ${name}: ${allowed}`);
   }
+}
+
+/** The name of a value's class; undefined: the value has no prototype. An object that inherits from
+ * another object has no class of its own, and a copy would lack what it inherits. */
+function classOf(value: unknown): string | undefined {
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype === null) return undefined;
+  return prototype.constructor?.prototype === prototype ? prototype.constructor.name : 'unknown';
+}
+
+function hasOnlyData(value: object): boolean {
+  return Object.getOwnPropertyNames(value).every((key) => {
+    const property = Object.getOwnPropertyDescriptor(value, key);
+    return property?.enumerable === true && 'value' in property;
+  });
 }
 
 /** Builds a value from its tokens. */
