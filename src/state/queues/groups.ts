@@ -49,7 +49,7 @@ interface GroupParts {
   readonly leases: { exists(lease: number): boolean };
   readonly streams: {
     find(name: string): (StreamEnds & { readonly owner: number }) | undefined;
-    trim(name: string, beforeSeq: number, index: Index): void;
+    trimAcknowledged(name: string, index: Index): void;
     released(name: string, index: Index): void;
   };
 }
@@ -247,8 +247,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
       const openMax = isAtLimit ? openAtLimitMax : Number.POSITIVE_INFINITY;
       return this.#deliver(group, command, group.isPaused ? 0 : limit, openMax);
     });
-    if (command.trims)
-      streams.trim(stream, (this.slowest(stream) as Hold).firstOpenSeq, meta.index);
+    if (command.trims) streams.trimAcknowledged(stream, meta.index);
     streams.released(stream, meta.index);
     // Each record that the cursor has passed may get two rows: its own, and one for a delay.
     // Deleting as many obsolete rows here keeps garbage from piling up.

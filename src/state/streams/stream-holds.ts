@@ -1,13 +1,16 @@
 /**
- * Decides which records of a stream its consumer groups still need. Every deletion of old records
+ * Decides which records of a stream its consumer groups, or a program's state machine, still need. Every deletion of old records
  * asks here first, unless its caller has asked for `force`. Source: docs/adr/0022.
  *
  * Invariant: from version 2 of the state machine on, neither a retention nor a trim deletes a
- * record that a group has not acknowledged.
+ * record that a group has not acknowledged. From version 3 on, they delete no record of a program's
+ * machine: only its next snapshot does.
  */
 
 import type { GroupName } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { StreamChange } from '../commands/commands.ts';
+import { isMachineStream } from './machine-streams.ts';
 import type { Stream } from './stream.ts';
 
 /** A consumer group, and the first record that it has not acknowledged. */
@@ -37,8 +40,29 @@ export class StreamHolds {
     return this.#parts.version.version >= 2;
   }
 
-  /** Returns why the records below `beforeSeq` may not be trimmed; null: they may. */
-  validateTrim(stream: Stream, beforeSeq: number): ErrorInfo | null {
+  /** Whether a stream belongs to a program's machine, which holds all its records. */
+  isOfMachine(name: string): boolean {
+    return this.#parts.version.version >= 3 && isMachineStream(name);
+  }
+
+  /** Returns why a trim or a retention is refused; null: it is not. */
+  validate(name: string, stream: Stream | undefined, change: StreamChange): ErrorInfo | null {
+    if (change.kind === 'seal' || change.kind === 'openView' || change.force) return null;
+    const { firstSeq = 1 } = stream ?? {};
+    const isTrim = change.kind === 'trim';
+    const error = isTrim ? this.#validateTrim(stream as Stream, change.beforeSeq) : null;
+    const deletes = isTrim
+      ? change.beforeSeq > firstSeq
+      : (change.recordsMax ?? change.bytesMax ?? change.ageMillisMax) !== null;
+    if (error !== null || !deletes || !this.isOfMachine(name)) return error;
+    const message =
+      'a state machine needs all records of this stream, and trims it by itself, so nothing was ' +
+      'changed: force (--force) would destroy the machine';
+    return { code: 'CONFLICT', message, expected: firstSeq };
+  }
+
+  /** Returns why a group forbids trimming the records below `beforeSeq`; null: none does. */
+  #validateTrim(stream: Stream, beforeSeq: number): ErrorInfo | null {
     const hold = this.#holdBelow(stream, beforeSeq);
     if (hold === null) return null;
     const expected = Math.max(hold.firstOpenSeq, stream.firstSeq);
@@ -50,6 +74,7 @@ export class StreamHolds {
 
   /** The record before which a retention may delete, if its limit is exceeded below `wantedSeq`. */
   deletableBefore(stream: Stream, wantedSeq: number): number {
+    if (!stream.retention.force && this.isOfMachine(stream.name)) return stream.firstSeq;
     const hold = stream.retention.force ? null : this.#holdBelow(stream, wantedSeq);
     if (hold === null) return wantedSeq;
     this.suspect(stream.name);

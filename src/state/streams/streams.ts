@@ -37,6 +37,7 @@ import {
   type Weight,
 } from '../state-part.ts';
 import { DeletedStreams } from './deleted-streams.ts';
+import { neededAfter } from './machine-streams.ts';
 import { Stream } from './stream.ts';
 import { type Hold, type HoldParts, StreamHolds } from './stream-holds.ts';
 import type { StreamTable } from './stream-table.ts';
@@ -236,6 +237,12 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     this.own(stream).trim(beforeSeq, index);
   }
 
+  /** Deletes the records that all groups of a stream have acknowledged. The stream has a group. */
+  trimAcknowledged(name: string, index: Index): void {
+    const { firstOpenSeq } = this.#parts.groups.slowest(name) as Hold;
+    if (!this.#holds.isOfMachine(name)) this.trim(name, firstOpenSeq, index);
+  }
+
   /** Deletes what a stream has kept beyond its limits for number and bytes, and no group needs any
    * more. Call it after a group has acknowledged records, or was deleted. */
   released(name: string, index: Index): void {
@@ -415,13 +422,15 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
         this.#addRecords(meta, this.#ownOrMake(name, this.find(name), meta.index), records),
       );
     }
-    return appends.map((append) => {
+    const results = appends.map((append): AppendOpResult => {
       const firstSeq = nextSeqs.get(append.stream) as number;
       const lastSeq = firstSeq + append.records.length - 1;
       nextSeqs.set(append.stream, lastSeq + 1);
       this.#finish(append, this.own(this.find(append.stream) as Stream), firstSeq);
       return { kind: 'appended', firstSeq, lastSeq };
     });
+    for (const append of appends) this.#trimReplaced(append, meta.index);
+    return results;
   }
 
   /** Applies an append command. An append without conditions to an existing stream is the hot path
@@ -433,8 +442,18 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     const stream = this.#ownOrMake(append.stream, found, meta.index);
     const firstSeq = this.#addRecords(meta, stream, append.records);
     this.#finish(append, stream, firstSeq);
+    this.#trimReplaced(append, meta.index);
     const lastSeq = firstSeq + append.records.length - 1;
     return { kind: 'appended', firstSeq, lastSeq, index: meta.index, term: meta.term };
+  }
+
+  /** If an append completes the snapshot of a program's machine, deletes the records that the
+   * snapshot replaces, as far as no group needs them. */
+  #trimReplaced(append: AppendOp, index: Index): void {
+    if (append.key === undefined || !this.#holds.isOfMachine(append.stream)) return;
+    for (const [name, seq] of neededAfter(append)) {
+      this.trim(name, Math.min(seq, this.#parts.groups.slowest(name)?.firstOpenSeq ?? seq), index);
+    }
   }
 
   #validateAppend(append: AppendOp, stream: Stream | undefined): ErrorInfo | null {
@@ -497,9 +516,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     const error =
       validateSameStream(known, name, existedAt) ??
       validateChange(known, change) ??
-      (change.kind === 'trim' && !change.force
-        ? this.#holds.validateTrim(known as Stream, change.beforeSeq)
-        : null);
+      this.#holds.validate(name, known, change);
     if (error !== null) return rejectedWith(meta, error);
     const stream = this.#ownOrMake(name, known, meta.index);
     const { index, term } = meta;

@@ -174,6 +174,41 @@ test('entries of version 1 keep their meaning, and force waits for version 2', (
   assert.equal(needed, [1, 2]);
 });
 
+test("only a head or force deletes the records of a program's machine, from version 3 on", () => {
+  const [log, snapshots] = ['machine/bank//log', 'machine/bank//snapshots'];
+  for (const limit of limits) {
+    const mails = new Mails([]);
+    const change = (name: string, change: StreamChange) =>
+      outcome(mails.apply({ op: 'changeStream', tag: null, stream: name, change }));
+    const append = (name: string, text: string, key = 'piece') =>
+      mails.apply({ op: 'append', tag: null, stream: name, records: [Buffer.from(text)], key });
+    const firstSeqs = () => [log, snapshots].map((name) => mails.machine.stream(name)?.firstSeq);
+    const retention = { kind: 'setRetention', ...unlimited, ...limit } as const;
+    for (const name of [log, snapshots]) assert.is(change(name, retention), 'streamChanged');
+    mails.apply({ op: 'raiseVersion', version: 3 });
+    for (const name of [log, snapshots]) {
+      for (const _ of 'abcde') append(name, 'x'.repeat(70_000));
+      mails.append(2);
+      assert.equal(
+        [change(name, retention), change(name, { kind: 'trim', beforeSeq: 2 })],
+        ['CONFLICT', 'CONFLICT'],
+      );
+      assert.is(change(name, { kind: 'setRetention', ...unlimited }), 'streamChanged');
+    }
+    mails.consume('audit', { stream: log, limit: 10 });
+    mails.consume('audit', { stream: log, acknowledged: [1, 2], trims: true });
+    for (const text of ['no head', 'null', '{"seq":"4","first":4}'])
+      append(snapshots, text, 'head');
+    assert.equal([firstSeqs(), mails.heldBack()], [[1, 1], []]);
+    append(snapshots, '{"seq":3,"first":4}', 'head');
+    assert.equal(firstSeqs(), [3, 4]);
+    // Programs trim after their head, and must not get an error.
+    assert.is(change(snapshots, { kind: 'trim', beforeSeq: 4 }), 'streamChanged');
+    assert.is(change(snapshots, { kind: 'trim', beforeSeq: 6, force: true }), 'streamChanged');
+    assert.equal(firstSeqs(), [3, 6]);
+  }
+});
+
 test('the alarm names the group, warns once, and ends when the group has caught up', () => {
   const mails = new Mails(['send']);
   const warnings: unknown[] = [];
