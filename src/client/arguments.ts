@@ -459,6 +459,7 @@ export const takes = {
       apply: machineApply,
       version: v.optional(count, 1),
       snapshotBytes: v.optional(count, 1024 * 1024),
+      force: v.optional(flag, false),
       onError: repeating.onError,
     }),
   }),

@@ -43,10 +43,21 @@ export const fleetMutants: readonly Mutant[] = [
   {
     name: 'trimmed-snapshot-published',
     file: 'src/client/machine/snapshots.ts',
-    from: ' || newest.first > head.first',
-    to: '',
+    from: "key: 'head', expectSeq: { lastOfKey: at }",
+    to: "key: 'head'",
     killer: { file: 'unit/client/machine/machine.test.ts', test: 'of two snapshots that begin' },
     why: 'of two snapshots that are saved at once, the one without its pieces replaces the log',
+  },
+  {
+    name: 'changed-past-accepted',
+    file: 'src/client/machine/checks.ts',
+    from: 'if (lead > 0) return;',
+    to: 'if (lead >= 0) return;',
+    killer: {
+      file: 'unit/client/machine/machine.test.ts',
+      test: 'a program that changes the past',
+    },
+    why: 'a new release computes another state from the old commands, and nobody is told',
   },
   {
     name: 'members-beyond-the-neighbours-unwatched',

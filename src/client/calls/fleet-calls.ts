@@ -63,7 +63,7 @@ export class FleetCalls {
    * @param name 1 to 200 bytes, without `//` and without `/` at the end
    * @param options the `initial` state, and the function that applies a command to the state
    * @throws UPGRADE_PENDING if this program is too old; NOT_FOUND if records of the machine were
-   *   deleted.
+   *   deleted; DAMAGED if its old commands give another state than they did before.
    * @example
    * const counter = await client.machine('counter', {
    *   initial: { sum: 0 },

@@ -2,6 +2,7 @@
  * What a machine stores. The stream `machine/NAME//log` has one JSON object in each record, as
  * below. The stream `machine/NAME//snapshots` has the pieces of snapshots, and after those of a
  * complete one its head. Programs of different releases share both, so the format must not change.
+ * Servers read the heads too (state/streams/machine-streams.ts).
  */
 
 import * as v from 'valibot';
@@ -25,15 +26,23 @@ const commands = v.pipe(
   ),
 );
 
-const [number, text] = [v.number(), v.string()];
+const [number, text, isLast] = [v.number(), v.string(), v.optional(v.boolean())];
 
 const logRecord = v.variant('kind', [
   /** Commands of a participant's `batch`, from the position `offset` in it. */
   v.object({ kind: v.literal('commands'), writer: text, batch: number, offset: number, commands }),
   /** All compare their states here. Of the checks with the same `after`, only the first counts. */
   v.object({ kind: v.literal('check'), writer: text, after: number, saves: v.boolean() }),
-  /** The digest of a participant's state at the check in the record `seq`. */
-  v.object({ kind: v.literal('vote'), writer: text, name: text, seq: number, digest: text }),
+  /** The digest of a participant's state after the record `seq`; 0: there is none. With `isLast`,
+   * the participant has closed. */
+  v.object({
+    kind: v.literal('vote'),
+    writer: text,
+    name: text,
+    seq: number,
+    digest: text,
+    isLast,
+  }),
   /** There is a snapshot of the state at the record `seq`. */
   v.object({ kind: v.literal('saved'), seq: number, bytes: number }),
 ]);

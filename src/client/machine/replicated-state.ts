@@ -52,7 +52,7 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
 
   constructor(settings: Settings, deps: FleetDeps) {
     const { core } = deps;
-    const { name, apply, version, snapshotBytes, onError } = settings;
+    const { name, apply, version, snapshotBytes, force, onError } = settings;
     const [totals, fail] = [this.#totals, this.#fail];
     this.#settings = settings;
     this.#changes = new Changes(core.clock);
@@ -60,6 +60,7 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
     this.#deps = {
       ...deps,
       snapshotBytes,
+      force,
       totals,
       fail,
       names: streamsOf(name),
@@ -131,9 +132,14 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
   }
 
   async stop(): Promise<void> {
-    const saved = this.#checks?.saved() ?? Promise.resolve();
-    await waitAtMost(this.#deps.core.clock, savingMillisMax, saved);
+    const { core, cluster } = this.#deps;
+    await waitAtMost(core.clock, savingMillisMax, this.#checks?.saved() ?? Promise.resolve());
+    const checks = this.signal.aborted || this.#recordSeq < 0 ? null : this.#checks;
     this.#end(closed(), false);
+    // A restored log has other commands, so the vote must not reach it. Nothing is lost without it.
+    const epoch = new FirstAbort([cluster()]);
+    await checks?.close(epoch.signal).catch(() => {});
+    epoch.stop();
   }
 
   #end(reason: unknown, isFailed: boolean): void {
@@ -208,19 +214,21 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
     [this.#ledger, this.#checks, this.#submitter.streamId] = [ledger, checks, log.streamId];
     this.#totals.loadedTotal += 1;
     this.#submitter.settle(ledger.books);
+    const old = this.#settings.force ? null : await checks.lastVotes(head.seq);
     const from = { stream: names.log, streamId: log.streamId, from: head.seq + 1, signal };
     // A head has its record `saved` after it, so this loop begins at once.
-    for await (const { seq, data, timeMillis } of streams.follow(from)) {
+    for await (const stored of streams.follow(from)) {
       signal.throwIfAborted();
+      const { seq, data } = stored;
       const record = parseRecord(data);
-      checks.read(record, data.length);
+      checks.read(record, seq, data.length);
+      ledger.read(record, stored);
+      if (seq === old?.seq) await checks.recount(old.votes);
       if (record === null) {
         report(invalidInput(`record ${seq} of "${names.log}" is no command: skipped`));
       } else if (record.kind === 'commands') {
-        ledger.apply(record, timeMillis);
         if (record.writer === writer) this.#submitter.settle(ledger.books);
-      } else if (record.kind === 'check' && record.after === ledger.books.checkSeq) {
-        ledger.checked(seq, timeMillis);
+      } else if (record.kind === 'check' && seq === ledger.books.checkSeq) {
         await checks.check(seq, record);
       }
       if (this.#recordSeq < log.nextSeq - 1 && seq >= log.nextSeq - 1) {

@@ -1,16 +1,21 @@
 /**
  * Saves and loads the snapshots of a machine, and trims its streams. A snapshot is lines of tokens:
- * first those of the state, then those of the books. It counts only when its head is written, so
- * the pieces of a writer that has crashed do no harm, and go with the next trim.
+ * first those of the state, then those of the books. It counts only when its head is written.
  *
- * Invariant: both streams are trimmed only up to a head, and each head lies beyond the one before
- * it in both streams. So the newest head has all its pieces, and all records that follow it.
+ * A trim deletes only the oldest records, so the pieces of an interrupted snapshot stay until the
+ * next head. The next saver therefore completes that snapshot instead of beginning another. The key
+ * of the pieces has the hash of all their bytes, so only a saver with the same bytes adds to them.
+ *
+ * Invariant: both streams are trimmed only up to a head, and no other head lies between the first
+ * piece of a snapshot and its own head. So the newest head has all its pieces, and all records that
+ * follow it.
  */
 
+import { createHash } from 'node:crypto';
 import { hasCode, QuorateError } from '../../base/errors.ts';
 import type { FleetDeps } from '../support/fleet.ts';
 import { type Books, Ledger, newBooks, type Program, requireVersion } from './ledger.ts';
-import { type Head, parseHead, recordText, type streamsOf } from './records.ts';
+import { type Head, parseHead, parseRecord, recordText, type streamsOf } from './records.ts';
 import { ValueReader, ValueWriter } from './values.ts';
 
 /** The size of a line, in characters. Encoding one takes a few milliseconds. */
@@ -20,7 +25,7 @@ const lineWeight = 256 * 1024;
 const pieceBytesFirst = 512 * 1024;
 const pieceBytesMin = 1024;
 
-/** The time limit of each request, milliseconds. After a failed write, all pieces are sent anew. */
+/** The time limit of each request, milliseconds. */
 const timeoutMillis = 30_000;
 
 const newline = 0x0a;
@@ -41,6 +46,15 @@ export interface LogPosition {
   readonly nextSeq: number;
 }
 
+/** The digest and the size of a state. For a snapshot also its lines, with their hash. */
+interface Encoded {
+  readonly digest: string;
+  readonly stateBytes: number;
+  readonly lines: Buffer[];
+  readonly hash: string;
+  readonly version: number;
+}
+
 /** The snapshots of one machine, until `signal` is aborted. */
 export class Snapshots {
   readonly #deps: MachineDeps;
@@ -51,14 +65,28 @@ export class Snapshots {
     this.#limits = { signal, timeoutMillis };
   }
 
-  /** Encodes a value, and lets the event loop run between its lines. */
-  async encode(value: unknown, take: (line: Buffer) => void): Promise<void> {
-    const writer = new ValueWriter(value, 'the state');
-    for (let tokens = writer.slice(lineWeight); tokens.length > 0;) {
-      take(Buffer.from(`${JSON.stringify(tokens)}\n`));
-      tokens = writer.slice(lineWeight);
-      if (tokens.length > 0) await this.#pause();
-    }
+  /** Encodes a state, and lets the event loop run between its lines. The digest leaves the books
+   * out: the messages of errors differ between versions of Node. */
+  async encode({ state, books }: Pick<Ledger, 'state' | 'books'>, saves = false): Promise<Encoded> {
+    const hash = createHash('sha256');
+    const lines: Buffer[] = [];
+    const add = async (value: unknown): Promise<number> => {
+      const writer = new ValueWriter(value, 'the state', true);
+      let bytes = 0;
+      for (let tokens = writer.slice(lineWeight); tokens.length > 0;) {
+        const line = Buffer.from(`${JSON.stringify(tokens)}\n`);
+        hash.update(line);
+        bytes += line.length;
+        if (saves) lines.push(line);
+        tokens = writer.slice(lineWeight);
+        if (tokens.length > 0) await this.#pause();
+      }
+      return bytes;
+    };
+    const stateBytes = await add(state);
+    const digest = hash.copy().digest('base64');
+    if (saves) await add(books);
+    return { digest, stateBytes, lines, hash: hash.digest('base64url'), version: books.version };
   }
 
   /** Loads the newest snapshot. A new machine first gets one of `initial`, so that all participants
@@ -69,8 +97,10 @@ export class Snapshots {
       // The log is read before the head. Its trim may otherwise be that of a newer head.
       const log = await streams.read({ stream: names.log, limit: 1, ...this.#limits });
       const { head, firstSeq } = await this.#newest();
-      if (head === null && log.streamId === 0) await this.#create(initial);
-      else if (log.streamId === 0 && isFirst) continue;
+      if (head === null && log.streamId === 0) {
+        const books = newBooks(program.version);
+        await this.#publish(await this.encode({ state: initial, books }, true), 0, 0);
+      } else if (log.streamId === 0 && isFirst) continue;
       else if (head === null || firstSeq > head.first) throw deleted(names.snapshots);
       else if (log.streamId === 0 || log.firstSeq > head.seq + 1) throw deleted(names.log);
       else {
@@ -81,41 +111,56 @@ export class Snapshots {
   }
 
   /**
-   * Saves a snapshot, and deletes what it replaces.
+   * Saves the snapshot of the record `seq`, or completes an earlier one.
    * @returns false if another participant's snapshot has made it useless
    */
-  async save(lines: Buffer[], { seq, version }: Pick<Head, 'seq' | 'version'>): Promise<boolean> {
-    const { keys, streams, names, writer } = this.#deps;
-    const key = `${seq}-${writer}`;
-    const head: Head = { seq, version, key, ...(await this.#write(lines, key)) };
-    const note = {
-      append: recordText({ kind: 'saved', seq, bytes: head.bytes }),
-      stream: names.log,
-    };
-    for (let isSaved = false; !isSaved;) {
-      const { head: newest, at } = await this.#newest();
-      if (newest === null ? seq > 0 : newest.seq >= seq || newest.first > head.first) return false;
-      const place = { stream: names.snapshots, key: 'head', expectSeq: { lastOfKey: at } };
-      const publishing = keys.txn(
-        { do: [{ append: JSON.stringify(head), ...place }, note] },
-        this.#limits,
-      );
-      isSaved = await publishing.then(Boolean, (error: unknown) => {
-        if (!hasCode(error, 'CONFLICT')) throw error;
-        return false;
-      });
+  async save(own: Encoded, seq: number): Promise<boolean> {
+    const { streams, names } = this.#deps;
+    const { head, at } = await this.#newest();
+    if (head === null || head.seq >= seq) return false;
+    const last = { stream: names.snapshots, backwards: true, limit: 1 };
+    const [piece] = (await streams.read({ ...last, ...this.#limits })).records;
+    const [, begun, hash] = piece?.key?.match(`^(\\d+)\\.${at}\\.(.+)$`) ?? [];
+    const earlier = Number(begun) < seq ? await this.#rebuild(head, Number(begun)) : null;
+    if (earlier && earlier.hash === hash) return await this.#publish(earlier, Number(begun), at);
+    return await this.#publish(own, seq, at);
+  }
+
+  /** Computes the snapshot of an earlier record again, beside the participant's own state. */
+  async #rebuild(head: Head, seq: number): Promise<Encoded> {
+    const { streams, names } = this.#deps;
+    const ledger = await this.#read(head);
+    const from = { stream: names.log, from: head.seq + 1, signal: this.#limits.signal };
+    for await (const record of streams.follow(from)) {
+      ledger.read(parseRecord(record.data), record);
+      if (record.seq >= seq) break;
     }
+    return await this.encode(ledger, true);
+  }
+
+  /** Writes a snapshot and deletes what it replaces, if the record `at` stays the newest head. */
+  async #publish({ lines, hash, version }: Encoded, seq: number, at: number): Promise<boolean> {
+    const { keys, streams, names } = this.#deps;
+    const key = `${seq}.${at}.${hash}`;
+    const written = await this.#write(lines, key, at);
+    if (written === null) return false;
+    const head: Head = { seq, version, key, ...written };
+    const place = { stream: names.snapshots, key: 'head', expectSeq: { lastOfKey: at } };
+    const note = recordText({ kind: 'saved', seq, bytes: head.bytes });
+    const appends = [
+      { append: JSON.stringify(head), ...place },
+      { append: note, stream: names.log },
+    ];
+    try {
+      await keys.txn({ do: appends }, this.#limits);
+    } catch (error) {
+      if (hasCode(error, 'CONFLICT')) return false;
+      throw error;
+    }
+    // From version 3 of their state machine on, servers have trimmed both streams with the head.
     await streams.trim(seq + 1, { stream: names.log, ...this.#limits });
     await streams.trim(head.first, { stream: names.snapshots, ...this.#limits });
     return true;
-  }
-
-  async #create(initial: object): Promise<void> {
-    const { version } = this.#deps.program;
-    const lines: Buffer[] = [];
-    for (const value of [initial, newBooks(version)])
-      await this.encode(value, (line) => lines.push(line));
-    await this.save(lines, { seq: 0, version });
   }
 
   /** The newest head and its record, and the oldest record that its stream keeps. */
@@ -127,24 +172,37 @@ export class Snapshots {
     return { head: record ? parseHead(record.data) : null, at: record?.seq ?? 0, firstSeq };
   }
 
-  /** Appends one piece at a time, so that the client's other writes wait for at most one. */
-  async #write(lines: Buffer[], key: string): Promise<Pick<Head, 'first' | 'bytes'>> {
+  /** Appends the pieces that the stream lacks, one at a time, so that the client's other writes
+   * wait for at most one. @returns null if a newer head than the record `at` was noticed */
+  async #write(
+    lines: Buffer[],
+    key: string,
+    at: number,
+  ): Promise<Pick<Head, 'first' | 'bytes'> | null> {
     const { streams, names } = this.#deps;
-    let [first, bytes, pieceBytes] = [0, 0, pieceBytesFirst];
-    for (let line = lines.shift(); line !== undefined;) {
-      const piece = line.subarray(0, pieceBytes);
+    const place = { stream: names.snapshots, key, ...this.#limits };
+    let [first, last, bytes, pieceBytes] = [0, 0, 0, pieceBytesFirst];
+    const stored = (seq: number, { length }: Uint8Array): void => {
+      [first, last, bytes] = [first || seq, seq, bytes + length];
+      const line = lines.shift();
+      if (line && length < line.length) lines.unshift(line.subarray(length));
+    };
+    while (lines[0] !== undefined) {
+      const piece = lines[0].subarray(0, pieceBytes);
       try {
-        const { seq } = await streams.append(piece, {
-          stream: names.snapshots,
-          key,
-          ...this.#limits,
-        });
-        first ||= seq;
-        bytes += piece.length;
-        line = piece.length < line.length ? line.subarray(piece.length) : lines.shift();
+        const { seq } = await streams.append(piece, { ...place, expectSeq: { lastOfKey: last } });
+        stored(seq, piece);
       } catch (error) {
-        if (!hasCode(error, 'TOO_LARGE') || pieceBytes <= pieceBytesMin) throw error;
-        pieceBytes /= 2;
+        if (hasCode(error, 'TOO_LARGE') && pieceBytes > pieceBytesMin) pieceBytes /= 2;
+        else if (!hasCode(error, 'CONFLICT')) throw error;
+        else if ((await this.#newest()).at !== at) return null;
+        else {
+          for (let isBehind = true; isBehind;) {
+            const { records } = await streams.read({ ...place, from: Math.max(last, at) + 1 });
+            for (const { seq, data } of records) stored(seq, data);
+            isBehind = records.length > 0;
+          }
+        }
       }
     }
     return { first, bytes };

@@ -11,7 +11,7 @@ import { hasCode, QuorateError } from '../../base/errors.ts';
 import { isTemporary } from '../calls/holding-loop.ts';
 import { AbortWatch, abortReason, until } from '../support/abort.ts';
 import type { CallOptions } from '../types/calls.ts';
-import { type Books, resultOf } from './ledger.ts';
+import { type Books, forgotten, resultOf } from './ledger.ts';
 import type { MachineDeps } from './snapshots.ts';
 
 /** Commands share a record up to this many characters, and a batch up to that many. One character
@@ -56,6 +56,8 @@ export class Submitter {
   #unsentChars = 0;
   #batch: Batch | null = null;
   #number = 0;
+  /** Becomes smaller if the servers take only small records. */
+  #recordChars = recordCharsMax;
   #willSend = false;
   #isTicking = false;
 
@@ -97,6 +99,9 @@ export class Submitter {
   settle({ batches }: Books): void {
     const batch = this.#batch;
     const last = batches.get(this.#deps.writer);
+    if (batch !== null && last?.number === batch.number + forgotten) {
+      for (const call of batch.open) this.#reject(call, new QuorateError('TIMEOUT', expiredText));
+    }
     if (batch === null || last?.number !== batch.number) return;
     if (last.outcomes.length < batch.calls.length) return;
     for (const [at, call] of batch.calls.entries()) {
@@ -169,7 +174,7 @@ export class Submitter {
   async #send(batch: Batch): Promise<void> {
     const { core, streams, names, writer } = this.#deps;
     const { signal } = batch.abandoned;
-    const records = recordsOf(batch, writer);
+    const records = recordsOf(batch, writer, this.#recordChars);
     while (this.#batch === batch) {
       let lastMillis = this.patientUntilMillis;
       for (const call of batch.open) lastMillis = Math.max(lastMillis, call.deadlineMillis);
@@ -180,7 +185,8 @@ export class Submitter {
       } catch (error) {
         const isUnknown = (error as QuorateError).retry === 'session';
         batch.mayBeApplied ||= isUnknown || hasCode(error, 'SESSION_EXPIRED');
-        if (this.#batch === batch && !batch.mayBeApplied) return this.#refused(batch, error);
+        if (this.#batch === batch && !batch.mayBeApplied)
+          return this.#refused(batch, error, records);
         if (!isTemporary(error)) return;
         core.refusals.note(batch, 'a command of a state machine', error);
       }
@@ -189,14 +195,19 @@ export class Submitter {
   }
 
   /** Ends a batch that was certainly not appended. One command that is too large fails alone. */
-  #refused({ open }: Batch, error: unknown): void {
+  #refused({ open, calls: { length } }: Batch, error: unknown, records: readonly string[]): void {
     const calls = [...open];
-    const largest = calls.reduce((a, b) => (b.text.length > a.text.length ? b : a));
+    const sizeOf = ({ text }: Pending) => Buffer.byteLength(text);
+    const largest = calls.reduce((a, b) => (sizeOf(b) > sizeOf(a) ? b : a));
+    // A record that is too large only because commands share it is the fault of none of them.
+    const isShared = records.length < length && largest.text.length < recordCharsMax;
+    if (isShared && hasCode(error, 'TOO_LARGE'))
+      this.#recordChars = Math.floor(this.#recordChars / 2);
     const later = this.#unsent;
     this.#unsent = new Set();
     this.#finish();
     for (const call of calls) {
-      if (hasCode(error, 'TOO_LARGE') && call !== largest) this.#queue(call);
+      if (hasCode(error, 'TOO_LARGE') && (isShared || call !== largest)) this.#queue(call);
       else this.#reject(call, error);
     }
     for (const call of later) this.#unsent.add(call);
@@ -224,14 +235,15 @@ export class Submitter {
 }
 
 const unsentText = 'nothing was submitted (earlier commands have no result yet)';
+const expiredText = 'the command was applied, but its result has expired';
 const sentText = 'the command has no result in time; it may still be applied';
 
 /** The records of a batch. They are joined as text, because each command is JSON already. */
-function recordsOf({ number, calls }: Batch, writer: string): readonly string[] {
+function recordsOf({ number, calls }: Batch, writer: string, charsMax: number): readonly string[] {
   const records: { readonly offset: number; texts: string }[] = [];
   for (const [offset, { text }] of calls.entries()) {
     const last = records.at(-1);
-    if (last && last.texts.length + text.length < recordCharsMax) last.texts += `,${text}`;
+    if (last && last.texts.length + text.length < charsMax) last.texts += `,${text}`;
     else records.push({ offset, texts: text });
   }
   const start = `{"kind":"commands","writer":"${writer}","batch":${number}`;

@@ -31,6 +31,9 @@ export interface MachineOptions<State, Command, Result> extends CallOptions {
   /** A snapshot is taken after this many bytes of commands, but not before they have half the size
    * of the last snapshot. @default 1048576 */
   readonly snapshotBytes?: number | undefined;
+  /** Opens the machine although its old commands give another state than they did before. Give it
+   * for one start only, because it hides every such change. @default false */
+  readonly force?: boolean | undefined;
   /** Gets each error that no call reports. @default `console.error` */
   readonly onError?: ((error: unknown) => void) | undefined;
 }

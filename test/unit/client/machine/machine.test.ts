@@ -2,6 +2,7 @@
  * `client.machine` in virtual time: results, snapshots, faults, and programs that are wrong.
  */
 
+import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../../../src/base/errors.ts';
@@ -9,8 +10,9 @@ import { newBooks } from '../../../../src/client/machine/ledger.ts';
 import { streamsOf } from '../../../../src/client/machine/records.ts';
 import { Snapshots } from '../../../../src/client/machine/snapshots.ts';
 import { until } from '../../../../src/client/support/abort.ts';
-import type { MachineOptions } from '../../../../src/client/types/machine-shapes.ts';
+import type { MachineOptions, StateMachine } from '../../../../src/client/types/machine-shapes.ts';
 import { type Command, operationsOf } from '../../../../src/state/commands/commands.ts';
+import { machineVersions } from '../../../../src/state/versions.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { MemoryBackup } from '../../../support/client/memory-backup.ts';
 import { MemoryCluster } from '../../../support/client/memory-cluster.ts';
@@ -22,6 +24,7 @@ const names = streamsOf('list');
 /** A machine whose state is the list of its commands. The result is the length of that list. */
 function stage() {
   const { clock, cluster } = world([...'abcd'].map((name) => `${name}:1`));
+  cluster.apply({ op: 'raiseVersion', version: machineVersions.newest });
   const errors: string[] = [];
   let seed = 0;
   const clientAt = (name: string) => pinnedClient(cluster, `${name}:1`, ++seed);
@@ -188,24 +191,67 @@ test('the error of a submit says whether the command may be applied', async () =
   assert.is((await unsent).code, 'STOPPING');
 });
 
-test('a crash within a snapshot loses nothing, and the next snapshot cleans up', async () => {
+/** Submits 1.2 MB, which make a snapshot of five pieces due. */
+function fill(machine: StateMachine<unknown[], unknown, unknown>): Promise<unknown> {
+  return Promise.all([...'wxyz'].map((letter) => machine.submit(letter.repeat(300_000))));
+}
+
+function isPiece(command: Command): boolean {
+  return command.op === 'append' && command.stream === names.snapshots;
+}
+
+for (const successor of ['starts', 'runs']) {
+  test(`a participant that ${successor} completes the snapshot of one that has crashed`, async () => {
+    const { clock, cluster, open, stream, errors } = stage();
+    const ann = await open('a', { snapshotBytes: 1000 });
+    const running = successor === 'runs' ? await open('b', { snapshotBytes: 1_250_000 }) : null;
+    cluster.fate = (command) => {
+      if (isPiece(command) && stream('snapshots')?.nextSeq === 5) cluster.kill('a:1');
+      return 'done';
+    };
+    await clock.until(fill(ann));
+    await clock.elapse(3000);
+    cluster.fate = () => 'done';
+    assert.equal([stream('snapshots')?.nextSeq, stream('log')?.firstSeq], [6, 1]);
+    const bob = running ?? (await open('b'));
+    await clock.until(bob.submit('later'.repeat(20_000)));
+    await clock.elapse(60_000);
+    // The initial snapshot has two pieces and a head. No piece of the next one was written twice.
+    const { firstSeq, nextSeq } = stream('snapshots') ?? {};
+    assert.equal([firstSeq, nextSeq, bob.metrics().savedTotal], [4, 10, 1]);
+    assert.equal([(await open('c')).state, errors], [bob.state, []]);
+  });
+}
+
+test('a snapshot that a full store has interrupted goes on where it stopped', async () => {
   const { clock, cluster, open, stream, errors } = stage();
   const ann = await open('a');
-  let pieces = 0;
+  const isFull = () => Number(stream('snapshots')?.nextSeq) >= 6;
+  cluster.fate = (command) => (isPiece(command) && isFull() ? error('STATE_FULL') : 'done');
+  await clock.until(fill(ann));
+  await clock.elapse(60_000);
+  cluster.fate = () => 'done';
+  await clock.elapse(20_000);
+  assert.equal([stream('snapshots')?.firstSeq, [...new Set(errors)]], [4, ['a STATE_FULL']]);
+  assert.equal((await open('c')).state, ann.state);
+});
+
+test('a slow snapshot is begun once, and the machine then rests', async () => {
+  const { clock, cluster, open, errors } = stage();
+  const all = [await open('a'), await open('b'), await open('c')] as const;
+  let dueMillis: number | null = null;
   cluster.fate = (command) => {
-    if (command.op === 'append' && command.stream === names.snapshots && ++pieces === 2)
-      cluster.kill('a:1');
+    if (!isPiece(command)) return 'done';
+    dueMillis ??= clock.monotonicMillis() + 8000;
+    if (clock.monotonicMillis() < dueMillis) return error('OVERLOADED');
+    dueMillis = null;
     return 'done';
   };
-  await clock.until(Promise.all([...'wxyz'].map((letter) => ann.submit(letter.repeat(300_000)))));
-  await clock.elapse(3000);
-  assert.equal([pieces, stream('log')?.firstSeq], [2, 1]);
-  const bob = await open('b');
-  await clock.until(bob.close());
-  assert.ok(Number(stream('log')?.firstSeq) > 5);
-  // The initial snapshot has two pieces and a head, and the broken one two pieces.
-  assert.is(stream('snapshots')?.firstSeq, 6);
-  assert.equal([(await open('c')).state, errors], [ann.state, []]);
+  await clock.until(fill(all[0]));
+  await clock.elapse(120_000);
+  const begun = cluster.applied.filter((one) => appends(one, '"saves":true'));
+  const saved = all.map((one) => one.metrics().savedTotal).sort();
+  assert.equal([begun.length, saved, errors], [1, [0, 0, 1], []]);
 });
 
 for (const [begins, ends] of [
@@ -222,16 +268,14 @@ for (const [begins, ends] of [
     const savers = new Map<string, () => Promise<unknown>>();
     for (const which of begins) {
       const [client, gate] = [clientAt('b'), new AbortController()];
-      const read: typeof client.read = (options) =>
-        until(gate.signal, () => {}).then(() => client.read(options));
-      const deps = { names, writer: which, keys: client, streams: { ...client, read } };
+      const txn: typeof client.txn = (...given) =>
+        until(gate.signal, () => {}).then(() => client.txn(...given));
+      const program = { apply: () => {}, version: 1 };
+      const deps = { names, program, keys: { txn }, streams: client };
       const snapshots = new Snapshots(deps as never, new AbortController().signal);
-      const lines: Buffer[] = [];
-      for (const value of [[1, 2].slice(0, Number(which)), newBooks(1)]) {
-        await snapshots.encode(value, (line) => lines.push(line));
-      }
-      const saving = snapshots.save(lines, { seq: Number(which) + 1, version: 1 });
-      await clock.elapse(10);
+      const ledger = { state: [1, 2].slice(0, Number(which)), books: newBooks(1) };
+      const saving = snapshots.save(await snapshots.encode(ledger, true), Number(which) + 1);
+      await clock.elapse(100);
       savers.set(which, () => {
         gate.abort();
         return saving;
@@ -241,6 +285,112 @@ for (const [begins, ends] of [
     assert.equal((await open('c')).state, [1, 2]);
   });
 }
+
+test('programs that create a machine at the same time share the pieces of its state', async () => {
+  const { clock, clientAt, stream } = stage();
+  const options = { initial: [...'xyz'].map((letter) => letter.repeat(300_000)), apply: () => {} };
+  const opening = [...'abc'].map((name) => clientAt(name).machine('list', options));
+  for (const { state } of await clock.until(Promise.all(opening)))
+    assert.equal(state, options.initial);
+  assert.is(stream('snapshots')?.nextSeq, 6);
+});
+
+for (const ends of ['closes at once', 'is killed after a check']) {
+  test(`a program that changes the past of one that ${ends} needs force, once`, async () => {
+    const { clock, cluster, open, errors } = stage();
+    const ann = await open('a');
+    await clock.until(ann.submit(200));
+    await (ends === 'closes at once' ? clock.until(ann.close()) : clock.elapse(5000));
+    cluster.kill('a:1');
+    const apply = (list: unknown[], amount: unknown) => list.push(Number(amount) - 20);
+    for (const version of [1, 2]) {
+      const { code, message } = await errorOf(open('b', { apply, version }));
+      assert.equal([code, /host:1; the old commands give/.test(message)], ['DAMAGED', true]);
+    }
+    await clock.until((await open('b')).close());
+    await clock.until((await open('b', { apply, force: true })).close());
+    assert.equal([(await open('b', { apply })).state, errors], [[180], []]);
+  });
+}
+
+test('results are forgotten at a close or after their time, and no batch is applied again', async () => {
+  const { clock, cluster, open, clientAt, stream } = stage();
+  const apply = (list: unknown[], item: unknown) => list.push(item) && 'r'.repeat(100_000);
+  const [ann, bob] = [await open('a', { apply }), await open('b', { apply })];
+  await clock.until(ann.submit('closes'));
+  await clock.until(ann.close());
+  await clock.until(bob.submit('is killed'));
+  await clock.until(bob.submit('has a key', { idempotencyKey: 'k', idempotencyMillis: 400_000 }));
+  await clock.until(bob.submit('is the last'));
+  cluster.kill('b:1');
+  const operator = clientAt('d');
+  const { records } = await clock.until(operator.read({ stream: names.log }));
+  const batches = records
+    .map(({ data }) => data)
+    .filter((data) => Buffer.from(data).includes('"batch"'));
+  const kept: number[] = [];
+  for (const millis of [0, 300_000, 100_000]) {
+    await clock.elapse(millis);
+    // The repeats also make the log so long that a snapshot is due.
+    await clock.until(operator.appendBatch(Array(300).fill(batches).flat(), { stream: names.log }));
+    const next = await open('c', { apply, snapshotBytes: 1 });
+    await clock.until(next.close());
+    assert.equal([next.state.length, next.metrics().savedTotal], [4, 1]);
+    kept.push(Math.floor(Number(stream('snapshots')?.bytes) / 100_000));
+  }
+  assert.equal(kept, [2, 1, 0]);
+});
+
+test('a submit whose result has expired says that its command was applied', async () => {
+  const { clock, cluster, open } = stage();
+  const [ann, bob] = [await open('a'), await open('b', { snapshotBytes: 2000 })];
+  cluster.fate = (command) => {
+    if (appends(command, 'late')) clock.afterTurn(() => cluster.kill('a:1'));
+    return 'mute';
+  };
+  const late = errorOf(ann.submit('late', { timeoutMillis: 1e6 }));
+  await clock.elapse(10);
+  cluster.fate = () => 'done';
+  await clock.elapse(302_000);
+  await clock.until(bob.submit('x'.repeat(3000)));
+  await clock.elapse(5000);
+  cluster.revive('a:1');
+  assert.match((await clock.until(late)).message, 'was applied, but its result has expired');
+  assert.is(await clock.until(ann.submit('next')), 3);
+});
+
+test('a machine of release 0.2.0 opens whole, is compared with its votes, and goes on', async () => {
+  const { clock, clientAt, stream } = stage();
+  const client = clientAt('a');
+  for (const line of fs
+    .readFileSync('test/samples/0.2.0/machine.jsonl', 'utf8')
+    .trim()
+    .split('\n')) {
+    const { name, firstSeq, records } = JSON.parse(line);
+    const trimmed = Array.from({ length: firstSeq - 1 }, () => ({ text: '' }));
+    for (const { text, key } of [...trimmed, ...records]) {
+      await clock.until(client.append(text, { stream: name, ...(key && { key }) }));
+    }
+    await clock.until(client.trim(firstSeq, { stream: name, force: true }));
+  }
+  const open = (fee: number) => {
+    const apply = (accounts: Map<string, number>, { name = '', amount = 0 }) =>
+      accounts.set(name, (accounts.get(name) ?? 0) + amount - fee).get(name);
+    return clock.until(client.machine('list', { initial: new Map(), apply, snapshotBytes: 1 }));
+  };
+  assert.is((await errorOf(open(1))).code, 'DAMAGED');
+  const before = Number(stream('snapshots')?.nextSeq);
+  for (const ann of [215, 220]) {
+    const bank = await open(0);
+    const first = bank.submit({ name: 'bob', amount: 7 }, { idempotencyKey: 'first' });
+    const results = await clock.until(
+      Promise.all([first, bank.submit({ name: 'ann', amount: 5 })]),
+    );
+    assert.equal([results, bank.state.get('bob')], [[7, ann], 7]);
+    await clock.until(bank.close());
+  }
+  assert.ok(Number(stream('snapshots')?.firstSeq) >= before);
+});
 
 test('a participant whose state is outvoted ends, and saves no snapshot', async () => {
   const { clock, open, errors, stream } = stage();
@@ -291,7 +441,8 @@ test('a foreign record is skipped by all, and deleted records are an error', asy
   const [ann, operator] = [await open('a'), clientAt('b')];
   await clock.until(operator.append('hello', { stream: names.log }));
   assert.is(await clock.until(ann.submit(1)), 1);
-  await clock.until(operator.trim(3, { stream: names.log }));
+  assert.is((await errorOf(clock.until(operator.trim(3, { stream: names.log })))).code, 'CONFLICT');
+  await clock.until(operator.trim(3, { stream: names.log, force: true }));
   assert.is((await errorOf(open('b'))).code, 'NOT_FOUND');
   await clock.until(operator.deleteStream(names.log));
   assert.is((await errorOf(open('b'))).code, 'NOT_FOUND');
