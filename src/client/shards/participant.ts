@@ -3,11 +3,15 @@
  * gives up those beyond it. The table decides nothing about ownership: a participant with an old
  * table only makes claims that fail.
  *
+ * A newcomer joins only when the youngest participant has shown that it lives, by deleting the
+ * newcomer's key. Otherwise each life of a program in a crash loop would take another share, and
+ * keep it until its lease ends.
+ *
  * Invariants: the key of a shard is created only if it does not exist, and its owner deletes it
  * only after the run of its handler has ended. Source: docs/adr/0021.
  */
 
-import { QuorateError } from '../../base/errors.ts';
+import { hasCode, QuorateError } from '../../base/errors.ts';
 import { parseShardKey, type shardKeysOf } from '../../proto/client/shard-keys.ts';
 import { isTemporary } from '../calls/holding-loop.ts';
 import type { KeyCalls } from '../calls/key-calls.ts';
@@ -24,12 +28,17 @@ const batchShardsMax = 2048;
 /** The pause after a write that failed, milliseconds. */
 const retryMillis = 100;
 
+/** After this time without an answer, a newcomer no longer delays `ready`, milliseconds. A program
+ * that restarts after a crash must not wait for the end of its former lease. */
+const answerMillis = 1000;
+
 /** What the participants of one `Shards` share, one after another. */
 export interface ParticipantDeps extends RunDeps {
   readonly store: Pick<KeyCalls, 'txn'>;
   readonly keys: ReturnType<typeof shardKeysOf>;
   readonly count: number;
   readonly value: string;
+  readonly ttlMillis: number;
   readonly table: ShardTable;
   readonly changes: Changes;
   readonly totals: { acquiredTotal: number; lostTotal: number };
@@ -46,6 +55,8 @@ export class Participant {
   readonly lease: Lease;
   /** The shards whose keys have this lease, according to the table. */
   readonly runs = new Map<number, ShardRun>();
+  /** Whether this newcomer has got no answer in time, and so joins later. */
+  isHeldBack = false;
   readonly #deps: ParticipantDeps;
   /** The runs that have ended, and whose keys are still to be deleted. */
   readonly #releasable = new Set<ShardRun>();
@@ -114,22 +125,41 @@ export class Participant {
   }
 
   async #join(): Promise<void> {
-    const { store, keys, count, value } = this.#deps;
+    const { keys, count, value, table, changes, ttlMillis } = this.#deps;
+    const { lease } = this;
+    const waiting = keys.waiting(lease.id);
+    const askedAt = await this.#withSameCount([{ put: waiting, value, lease }]);
+    await changes.until(() => table.revision >= askedAt, { signal: this.#done.signal });
+    // After a leave, the newcomer only takes the leaver's place.
+    const staying = Math.max(1, table.shares.size);
+    const mayJoin = () => !table.waiting.has(waiting) || table.shares.size < staying;
+    for (const timeoutMillis of [answerMillis, ttlMillis]) {
+      await changes.until(mayJoin, { signal: this.#done.signal, timeoutMillis }).catch((error) => {
+        if (!hasCode(error, 'TIMEOUT')) throw error;
+        this.isHeldBack = true;
+        changes.notify();
+      });
+    }
+    const key = keys.participant(count, lease.id);
+    this.#joinedAt = await this.#withSameCount([{ delete: waiting }, { put: key, value, lease }]);
+    this.adjust();
+    changes.notify();
+  }
+
+  /** Writes, unless a participant has another count. @returns the revision */
+  async #withSameCount(actions: readonly KeyAction[]): Promise<number> {
+    const { store, keys, count } = this.#deps;
     const others = keys.otherCounts(count);
-    const join = {
+    const write = {
       if: others.map((range) => ({ keys: range, version: 0 })),
-      do: [{ put: keys.participant(count, this.lease.id), value, lease: this.lease }],
+      do: actions,
       else: others.map((range) => ({ range, limit: 1, keysOnly: true })),
     };
-    const { succeeded, results, revision } = await store.txn(join, { signal: this.#done.signal });
-    if (!succeeded) {
-      const [found] = results.flatMap((result) => (result.kind === 'range' ? result.keys : []));
-      const other = parseShardKey(new TextDecoder().decode(found?.key));
-      throw otherCount(count, other !== null && 'count' in other ? other.count : 0);
-    }
-    this.#joinedAt = revision;
-    this.adjust();
-    this.#deps.changes.notify();
+    const { succeeded, results, revision } = await store.txn(write, { signal: this.#done.signal });
+    if (succeeded) return revision;
+    const [found] = results.flatMap((result) => (result.kind === 'range' ? result.keys : []));
+    const other = parseShardKey(new TextDecoder().decode(found?.key));
+    throw otherCount(count, other !== null && 'count' in other ? other.count : 0);
   }
 
   /** Writes one transaction at a time, until `#done` is aborted. */
@@ -156,9 +186,16 @@ export class Participant {
     return this.#leaving === null ? this.#deps.table.claimsOf(this.lease.id) : [];
   }
 
+  /** The keys of the newcomers that wait for this participant. */
+  get #newcomers(): readonly string[] {
+    const { waiting, youngest } = this.#deps.table;
+    return youngest === this.lease.id ? [...waiting].slice(0, batchShardsMax) : [];
+  }
+
   get #hasWork(): boolean {
     const mustAnnounce = this.#leaving?.isAnnounced === false;
-    return mustAnnounce || this.#releasable.size > 0 || this.#claims.length > 0;
+    const mustDelete = this.#releasable.size > 0 || this.#newcomers.length > 0;
+    return mustAnnounce || mustDelete || this.#claims.length > 0;
   }
 
   /** Claims free shards. @returns the revision that the table needs for the next decision */
@@ -178,19 +215,22 @@ export class Participant {
     return results.some((result) => result.kind === 'txn' && result.succeeded) ? revision : next;
   }
 
-  /** Deletes the keys of the runs that have ended. The others learn of a leave in the same
-   * revision, so they take these shards at once. */
+  /** Deletes the keys of the runs that have ended, and those of newcomers. The others learn of a
+   * leave in the same revision, so they take these shards at once. */
   async #release(): Promise<number> {
-    const { store, keys, count } = this.#deps;
+    const { store, keys, count, table } = this.#deps;
+    const newcomers = this.#newcomers;
     const [runs, leaving] = [[...this.#releasable].slice(0, batchShardsMax), this.#leaving];
     const actions = runs.map(({ lock: { key, token } }): KeyAction => {
       return { txn: { if: [{ keys: key, createRevision: token }], do: [{ delete: key }] } };
     });
+    actions.push(...newcomers.map((key) => ({ delete: key })));
     if (leaving?.isAnnounced === false) {
       actions.push({ put: keys.leaving(count, this.lease.id), value: '', lease: this.lease });
     }
     await store.txn({ do: actions }, { signal: this.#done.signal });
     for (const run of runs) this.#releasable.delete(run);
+    for (const key of newcomers) table.waiting.delete(key);
     if (leaving !== null) leaving.isAnnounced = true;
     return 0;
   }

@@ -59,7 +59,10 @@ export class ShardSet implements Shards {
   }
 
   async ready(options?: CallOptions): Promise<void> {
-    const hasJoined = () => this.#settings.handler === undefined || this.#participant?.hasJoined;
+    const hasJoined = () =>
+      this.#settings.handler === undefined ||
+      this.#participant?.hasJoined ||
+      this.#participant?.isHeldBack;
     const isReady = () =>
       hasJoined() === true && this.#table.free.size === 0 && !this.owners().includes(null);
     await this.#changes.until(isReady, shardsTakes.options(options), 'a shard has no owner yet');
@@ -164,7 +167,17 @@ export class ShardSet implements Shards {
     const [changes, report, { signal }] = [this.#changes, this.#report, this.#stop];
     if (handler === undefined) return changes.until(() => false, { signal });
     const deps = {
-      ...{ handler, value, count, stopMillis, store, changes, report, clock: core.clock },
+      ...{
+        handler,
+        value,
+        count,
+        ttlMillis,
+        stopMillis,
+        store,
+        changes,
+        report,
+        clock: core.clock,
+      },
       ...{ keys: this.#keys, table: this.#table, runs: this.#runs, totals: this.#totals },
       started: () => changes.notify(),
     };

@@ -7,7 +7,7 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.ts';
-import { parseShardKey } from '../../proto/client/shard-keys.ts';
+import { isWaitingKey, parseShardKey } from '../../proto/client/shard-keys.ts';
 import type { KeyEvent, WatchedRevision } from '../types/key-shapes.ts';
 
 /** The key of a participant, or of an owned shard. */
@@ -32,6 +32,10 @@ export class ShardTable {
   joinRevision = 0;
   readonly owners = new Map<number, Entry>();
   readonly free: Set<number>;
+  /** The keys of the newcomers that wait for a sign of life from `youngest`. */
+  readonly waiting = new Set<string>();
+  /** The last to join of the participants that stay. */
+  youngest: LeaseId | undefined;
   readonly #count: number;
   /** The participants by their keys. The event of a deletion has no lease. */
   readonly #joined = new Map<string, ParticipantEntry>();
@@ -51,6 +55,7 @@ export class ShardTable {
     for (const event of events) {
       const key = decoder.decode(event.key);
       const parsed = parseShardKey(key);
+      if (isWaitingKey(key)) this.waiting[event.type === 'delete' ? 'delete' : 'add'](key);
       if (parsed?.kind === 'shard') this.#setOwner(parsed.shard, event);
       if (parsed === null || parsed.kind === 'shard') continue;
       const { type, lease, createRevision: token } = event;
@@ -106,6 +111,7 @@ export class ShardTable {
     const leaving = new Set(this.#leaving.values());
     const staying = all.filter(({ lease }) => !leaving.has(lease));
     const shareAt = (rank: number) => Math.ceil(Math.max(0, this.#count - rank) / staying.length);
+    this.youngest = staying.at(-1)?.lease;
     this.participants = new Map(all.map((entry) => [entry.lease, entry]));
     this.shares = new Map(staying.map(({ lease }, rank) => [lease, shareAt(rank)]));
   }

@@ -4,6 +4,7 @@
  *     shards/NAME//participant/COUNT/LEASE           its value describes the participant
  *     shards/NAME//participant/COUNT/LEASE/leaving   the participant takes no more shards
  *     shards/NAME//shard/NUMBER                      its create revision is the fencing token
+ *     shards/NAME//waiting-LEASE                     a newcomer asks whether it may join
  *
  * Every key has the lease of its participant, and so ends with it. The owner of a shard is the
  * participant with the same lease. Programs of different releases share these keys, so the layout
@@ -31,6 +32,7 @@ export function shardKeysOf(name: string) {
     shards: `${prefix}shard/`,
     participant: (count: number, lease: number) => `${participants}${count}/${lease}`,
     leaving: (count: number, lease: number) => `${participants}${count}/${lease}/leaving`,
+    waiting: (lease: number) => `${prefix}waiting-${lease}`,
     shard: (shard: number) => `${prefix}shard/${shard}`,
     /** The two ranges with the participants of any other count. "0" is the character after "/". */
     otherCounts: (count: number) => [
@@ -40,7 +42,12 @@ export function shardKeysOf(name: string) {
   };
 }
 
-/** Reads a key. Null: it is no key of a set of shards. */
+/** Whether a key of a set is that of a newcomer, who is no participant yet. */
+export function isWaitingKey(key: string): boolean {
+  return key.includes('//waiting-');
+}
+
+/** Reads a key. Null: it is no key of a participant or a shard. */
 export function parseShardKey(key: string): ShardKey | null {
   const [, name, count, leaving, shard] = layout.exec(key) ?? [];
   if (name === undefined) return null;

@@ -117,6 +117,55 @@ test('a participant that is cut off loses its shards, is fenced, and joins again
   assert.is(first.shards.metrics().lostTotal, 2);
 });
 
+for (const lifeMillis of [300, 1500, 4000, 12_000]) {
+  test(`a program that crashes every ${lifeMillis} ms holds no more than one share`, async () => {
+    const { clock, cluster, join, errors } = stage(60);
+    const lasting = { ttlMillis: 10_000 };
+    const [first] = [join('a', undefined, lasting), join('b', undefined, lasting)];
+    await clock.elapse(100);
+    let least = 60;
+    for (let life = 0; life * lifeMillis < 24_000; life++) {
+      const stop = new AbortController();
+      const dial = (to: string) => cluster.dial(to, stop.signal);
+      const client = pinnedClient(
+        { deps: cluster.deps.bind(cluster), dial } as never,
+        'c:1',
+        life + 1,
+      );
+      const shards = client.shards('rooms', { count: 60, ...lasting, onError: () => {} }, () => {});
+      let isReady = false;
+      shards.ready().then(
+        () => {
+          isReady = true;
+        },
+        () => {},
+      );
+      await clock.elapse(lifeMillis);
+      assert.ok(isReady || lifeMillis < 1000, 'the wait delays the start of the program');
+      least = Math.min(least, first.owners().match(/a|b/g)?.length ?? 0);
+      stop.abort();
+      cluster.cut('c:1');
+      void client.close();
+    }
+    assert.equal([least, errors], [40, []]);
+  });
+}
+
+test('a newcomer that waits for a dead participant takes the place of one that leaves', async () => {
+  const { clock, cluster, join } = stage(4);
+  const first = join('a');
+  await clock.elapse(100);
+  join('b');
+  await clock.elapse(100);
+  cluster.kill('b:1');
+  const third = join('c');
+  await clock.elapse(100);
+  assert.is(third.owners(), 'aabb');
+  await clock.until(first.shards.close());
+  await clock.elapse(100);
+  assert.is(third.owners(), 'ccbb');
+});
+
 test('a participant that was paused beyond its lease owns nothing when it wakes', async () => {
   const { clock, join, locks } = stage(1);
   const { shards } = join('a');
@@ -213,7 +262,8 @@ test('4,096 shards move in a few writes', async () => {
   const { revision } = cluster.machine;
   const { shards } = join('b');
   await clock.elapse(100);
-  assert.equal([shards.metrics().owned, cluster.machine.revision - revision], [2048, 3]);
+  // The newcomer's question and its answer, the join, the release and the claim.
+  assert.equal([shards.metrics().owned, cluster.machine.revision - revision], [2048, 5]);
 });
 
 test('a client closes although no server answers', async () => {
