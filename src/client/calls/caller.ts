@@ -113,7 +113,8 @@ export class Caller {
     const { timeoutMillis = settings.timeoutMillis + wayMillis, signal } = options;
     this.begin();
     if (asksLeader) this.core.serverChoice.askedLeader(this.core.clock.monotonicMillis());
-    return { deadlineMillis: this.core.runningClock.monotonicMillis() + timeoutMillis, signal };
+    const deadlineMillis = this.core.runningClock.monotonicMillis() + timeoutMillis;
+    return { deadlineMillis, timeoutMillis, signal };
   }
 }
 

@@ -41,7 +41,7 @@ import { appendRequest } from './key-ops.ts';
 
 /**
  * Only records up to this size are batched with others in one command. Batching a larger record
- * would save nothing, and an error about its size must not fail other records.
+ * would save nothing.
  */
 const sharedRecordBytesMax = 4096;
 

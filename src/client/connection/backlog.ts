@@ -14,6 +14,7 @@ import type { ClientSettings } from '../options.ts';
 import { AbortWatch, abortReason } from '../support/abort.ts';
 import type { Receiver, Reply } from './link.ts';
 import type { RequestLimits } from './requests.ts';
+import { lastSendMillis } from './window.ts';
 
 const groupBytesMax = 256 * 1024;
 /**
@@ -36,6 +37,9 @@ export class Backlog {
   #bytes = 0;
   #callers = 0;
   #added = 0;
+  /** How many commands in the queue have lost all their callers. Removing each at once would take a
+   * pass over the queue. */
+  #cancelled = 0;
   /** A lower bound of the deadlines of all queued writes. It saves `expire` a scan of the queue. */
   #earliestDeadlineMillis = Number.POSITIVE_INFINITY;
 
@@ -45,7 +49,7 @@ export class Backlog {
   }
 
   get length(): number {
-    return this.#commands.length;
+    return this.#commands.length - this.#cancelled;
   }
 
   get bytes(): number {
@@ -62,7 +66,7 @@ export class Backlog {
    * @returns false if the write was rejected; its waiter has then got the error.
    */
   add(work: Work, { waiter, limits }: Caller): boolean {
-    const { signal, deadlineMillis } = limits;
+    const { signal, deadlineMillis, timeoutMillis = Number.POSITIVE_INFINITY } = limits;
     if (signal?.aborted) {
       waiter.reject(abortReason(signal));
       return false;
@@ -83,7 +87,12 @@ export class Backlog {
       command.waiters.push(waiter);
     } else {
       const position = this.#added++;
-      command = new SessionCommand(this.#owner, work, waiter, { bytes, deadlineMillis, position });
+      command = new SessionCommand(this.#owner, work, waiter, {
+        bytes,
+        deadlineMillis,
+        timeoutMillis,
+        position,
+      });
       this.#commands.push(command);
       if (deadlineMillis < this.#earliestDeadlineMillis) {
         this.#earliestDeadlineMillis = deadlineMillis;
@@ -113,6 +122,7 @@ export class Backlog {
 
   /** Removes and returns the first command, if its position is below `end`. */
   shift(end: number): SessionCommand | undefined {
+    for (; this.#commands.at(0)?.waiters.length === 0; this.#cancelled--) this.#commands.shift();
     const command = this.#commands.at(0);
     if (command === undefined || command.position >= end) return undefined;
     this.#commands.shift();
@@ -122,13 +132,15 @@ export class Backlog {
   }
 
   /**
-   * Removes the unsent writes whose deadline is not after `untilMillis`, and fails their callers.
+   * Removes the unsent writes that have too little time left, and fails their callers.
+   * @param marginMillis that of the congestion window
    */
-  expire(untilMillis: number, error: () => QuorateError): void {
-    if (untilMillis < this.#earliestDeadlineMillis) return;
+  expire(nowMillis: number, marginMillis: number, error: () => QuorateError): void {
+    if (nowMillis + marginMillis < this.#earliestDeadlineMillis) return;
     let earliest = Number.POSITIVE_INFINITY;
+    this.#dropCancelled();
     this.#commands.filter((command) => {
-      if (command.deadlineMillis > untilMillis) {
+      if (lastSendMillis(command, marginMillis) > nowMillis) {
         earliest = Math.min(earliest, command.deadlineMillis);
         return true;
       }
@@ -144,6 +156,7 @@ export class Backlog {
   failAll(error: QuorateError): void {
     this.#bytes = 0;
     this.#callers = 0;
+    this.#cancelled = 0;
     for (const command of this.#commands.drain()) command.fail(error);
   }
 
@@ -153,7 +166,7 @@ export class Backlog {
    */
   #groupWithSpace({ stream, record }: SharedRecord, deadlineMillis: number): SessionCommand | null {
     const last = this.#commands.last();
-    if (!last?.group || last.group.stream !== stream) return null;
+    if (!last?.group || last.group.stream !== stream || last.waiters.length === 0) return null;
     const { records } = last.group;
     if (records.length >= this.#settings.groupRecordsMax) return null;
     if (last.bytes + record.length > groupBytesMax) return null;
@@ -183,7 +196,12 @@ export class Backlog {
   #takeOut(command: SessionCommand, position: number): void {
     this.#callers -= 1;
     this.#bytes -= command.remove(position);
-    if (command.waiters.length === 0) this.#commands.filter((other) => other !== command);
+    if (command.waiters.length === 0 && ++this.#cancelled > this.length) this.#dropCancelled();
+  }
+
+  #dropCancelled(): void {
+    this.#commands.filter(({ waiters }) => waiters.length > 0);
+    this.#cancelled = 0;
   }
 }
 
@@ -199,6 +217,12 @@ export interface Waiter {
   readonly reject: (error: unknown) => void;
   watch: AbortWatch | null;
 }
+
+/** The error for the other records of a refused batch, if later writes have overtaken them. */
+const unsent: ErrorInfo = {
+  code: 'NO_LEADER',
+  message: 'nothing was written (the first attempt got no answer)',
+};
 
 /** Takes the place of a caller that aborted a write after it was sent. */
 const nobody: Waiter = { resolve: () => {}, reject: () => {}, watch: null };
@@ -241,6 +265,7 @@ export interface CommandOwner {
 export class SessionCommand extends NumberedWrite implements Receiver {
   readonly kind = 'write';
   readonly deadlineMillis: number;
+  readonly timeoutMillis: number;
   /** How many commands the client has queued before this command. */
   readonly position: number;
   /**
@@ -274,11 +299,7 @@ export class SessionCommand extends NumberedWrite implements Receiver {
     owner: CommandOwner,
     work: Work,
     waiter: Waiter,
-    {
-      bytes,
-      deadlineMillis,
-      position,
-    }: Pick<SessionCommand, 'bytes' | 'deadlineMillis' | 'position'>,
+    given: Pick<SessionCommand, 'bytes' | 'deadlineMillis' | 'timeoutMillis' | 'position'>,
   ) {
     super();
     const isCommand = 'method' in work;
@@ -286,9 +307,10 @@ export class SessionCommand extends NumberedWrite implements Receiver {
     this.#call = isCommand ? work : null;
     this.group = isCommand ? null : { stream: work.stream, records: [work.record] };
     this.waiters = [waiter];
-    this.bytes = bytes;
-    this.deadlineMillis = deadlineMillis;
-    this.position = position;
+    this.bytes = given.bytes;
+    this.deadlineMillis = given.deadlineMillis;
+    this.timeoutMillis = given.timeoutMillis;
+    this.position = given.position;
   }
 
   replied(reply: Reply): void {
@@ -318,9 +340,33 @@ export class SessionCommand extends NumberedWrite implements Receiver {
     return bytes;
   }
 
+  /**
+   * If a server has refused a batch for the size of some records, removes these and fails their
+   * callers. No copy of the batch may be in the log.
+   * @returns whether the batch has become smaller, and still has records
+   */
+  refuseLarge({ code, expected }: ErrorInfo): boolean {
+    const records = code === 'TOO_LARGE' ? (this.group?.records ?? []) : [];
+    const count = records.length;
+    if (count < 2 || this.waiters.length === 0) return false;
+    // Servers of 0.2.0 do not name their limit, but the largest record is above it.
+    const most = expected ?? Math.max(...records.map(({ length }) => length)) - 1;
+    this.#call = null;
+    for (let at = count - 1; at >= 0; at--) {
+      const waiter = this.waiters[at] as Waiter;
+      if ((records[at] as Uint8Array).length <= most) continue;
+      const message = `a record of ${this.remove(at)} bytes is above the server's record-bytes-max`;
+      waiter.watch?.stop();
+      waiter.reject(new QuorateError(code, message, expected ? { expected } : {}));
+    }
+    return records.length > 0 && records.length < count;
+  }
+
   /** Passes the outcome to all callers that still wait. */
   resolve(outcome: Outcome): void {
-    if ('error' in outcome) return this.fail(QuorateError.from(outcome.error));
+    if ('error' in outcome) {
+      return this.fail(QuorateError.from(this.refuseLarge(outcome.error) ? unsent : outcome.error));
+    }
     const { waiters } = this;
     this.waiters = [];
     for (let position = 0; position < waiters.length; position++) {

@@ -16,6 +16,7 @@ import { withPriority } from '../../proto/client/priority.ts';
 import { AbortWatch, abortReason } from '../support/abort.ts';
 import type { Link, LinkUserDeps, Receiver, Reply } from './link.ts';
 import { isFinal, nextStep, timeoutOf } from './routing.ts';
+import { lastSendMillis } from './window.ts';
 
 /** A request before it has an id. */
 export interface Query extends EncodedCall {
@@ -28,6 +29,8 @@ export interface Query extends EncodedCall {
 /** Deadline and abort signal of a request. */
 export interface RequestLimits {
   readonly deadlineMillis: number;
+  /** The whole time that the call may take. @default it has no limit of its own */
+  readonly timeoutMillis?: number | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -44,6 +47,7 @@ interface Writes {
 interface PlainRequest extends Receiver {
   readonly query: Query;
   readonly deadlineMillis: number;
+  readonly timeoutMillis: number | undefined;
   readonly resolve: (response: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** The id of the attempt that awaits its reply; 0: there is none. */
@@ -105,6 +109,7 @@ export class Requests {
         replied: (reply) => this.#replied(request, reply),
         query,
         deadlineMillis: limits.deadlineMillis,
+        timeoutMillis: limits.timeoutMillis,
         resolve,
         reject,
         id: 0,
@@ -160,9 +165,9 @@ export class Requests {
     const { window } = this.#link;
     const marginMillis = window.marginMillis(nowMillis);
     for (const request of this.#open) {
-      const { kind, id, awaits, deadlineMillis } = request;
+      const { kind, id, awaits } = request;
       const isUnsent = kind === 'request' && id === 0 && awaits === null;
-      if (deadlineMillis > nowMillis + (isUnsent ? marginMillis : 0)) continue;
+      if (lastSendMillis(request, isUnsent ? marginMillis : 0) > nowMillis) continue;
       const congestion = isUnsent ? window.expired(nowMillis) : null;
       // If the server has rejected the request before, that error explains more than congestion.
       const isExplained = congestion === null || request.error !== undefined;

@@ -248,6 +248,11 @@ export class Session implements CommandOwner {
     if (error === disconnected || code === 'OUT_OF_ORDER' || code === 'SESSION_EXPIRED') {
       return 'repeat';
     }
+    // The rest of a batch keeps its sequence number, and so its place among the writes.
+    const { bytes } = command;
+    const goesOn = !command.mayBeApplied && command.refuseLarge(error);
+    this.#sentBytes -= bytes - command.bytes;
+    if (goesOn) return 'repeat';
     // A write without a caller must not block the writes behind it. While a disk is full, one of
     // those may be the trim that frees space. During an overload, they would miss their deadlines
     // too.
@@ -309,8 +314,12 @@ export class Session implements CommandOwner {
    */
   expire(nowMillis: number): void {
     const { window } = this.#link;
-    const untilMillis = nowMillis + window.marginMillis(nowMillis);
-    this.#waiting.expire(untilMillis, () => window.expired(nowMillis) ?? this.#lateness());
+    const marginMillis = window.marginMillis(nowMillis);
+    this.#waiting.expire(
+      nowMillis,
+      marginMillis,
+      () => window.expired(nowMillis) ?? this.#lateness(),
+    );
     for (const command of this.#sender.writes) {
       if (command.deadlineMillis > nowMillis || !isWanted(command)) continue;
       const why = this.trouble;

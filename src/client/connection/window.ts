@@ -33,6 +33,16 @@ const pauseFactorPerSuccess = 2 ** (-1 / 10);
 /** The kinds of calls that the congestion window limits: writes, and requests without priority. */
 export type CountedKind = 'write' | 'request';
 
+/** When an unsent call fails, given the window's `marginMillis`. A call with a short time limit
+ * still gets half of that limit. */
+export function lastSendMillis(
+  call: { readonly deadlineMillis: number; readonly timeoutMillis?: number | undefined },
+  marginMillis: number,
+): number {
+  const { deadlineMillis, timeoutMillis = Number.POSITIVE_INFINITY } = call;
+  return deadlineMillis - Math.min(marginMillis, timeoutMillis / 2);
+}
+
 /** What a window works with. */
 export interface WindowDeps {
   readonly clock: Clock;

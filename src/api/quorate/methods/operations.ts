@@ -143,7 +143,7 @@ export class Operations {
     const most = this.#recordBytesMax;
     if (bytes.length <= most) return bytes;
     const message = `a ${what} of ${bytes.length} bytes; this server takes at most ${most}`;
-    throw failure({ code: 'TOO_LARGE', message });
+    throw failure({ code: 'TOO_LARGE', message, expected: most });
   }
 }
 
