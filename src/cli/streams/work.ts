@@ -59,8 +59,9 @@ export const work = command({
   parameters: workParameters,
   notes: `
 The command gets the record on standard input, and QUORATE_STREAM, QUORATE_SEQ,
-QUORATE_KEY and QUORATE_DELIVERIES in its environment. Exit code 0 acknowledges
-the record. After any other exit code, the record is delivered again.`,
+QUORATE_KEY, QUORATE_DELIVERIES and QUORATE_JOB, a unique idempotency key, in
+its environment. Exit code 0 acknowledges the record. After any other exit code,
+the record is delivered again.`,
   examples: [
     'work jobs -- ./job.sh',
     'work jobs --concurrency 4 --ack-timeout 5m -- ./job.sh',
@@ -128,8 +129,9 @@ async function runJobs(given: WorkValues, context: CommandContext): Promise<numb
   return (await unstarted?.ended)?.exitCode ?? exitCodes.done;
 }
 
-function jobEnvironment(stream: string, { seq, key = '', deliveries }: Job) {
+function jobEnvironment(stream: string, { seq, key = '', deliveries, idempotencyKey }: Job) {
   return {
+    QUORATE_JOB: idempotencyKey,
     QUORATE_STREAM: stream,
     QUORATE_SEQ: String(seq),
     QUORATE_KEY: key,

@@ -116,6 +116,7 @@ export class Consumer implements DeliveryOwner {
    * cannot continue under its lease; its handlers may still be running at that time.
    */
   readonly ended: Promise<void>;
+  readonly name: DeliveryOwner['name'];
   readonly #settings: ConsumerSettings;
   readonly #deps: ConsumerDeps;
   readonly #handler: JobHandler;
@@ -168,6 +169,7 @@ export class Consumer implements DeliveryOwner {
     deps: ConsumerDeps,
   ) {
     this.#settings = settings;
+    this.name = settings;
     this.#handler = handler;
     this.#handlers = handlers;
     this.#deps = deps;

@@ -5,6 +5,8 @@
  * Invariant: a delivery ends once, and a record whose transaction has failed is never acknowledged.
  */
 
+import { hash } from 'node:crypto';
+import type { GroupName } from '../../base/data.ts';
 import { invalidInput, type QuorateError } from '../../base/errors.ts';
 import type { StreamRecord } from '../../proto/client/client-messages.ts';
 import { jobTakes } from '../arguments.ts';
@@ -14,6 +16,7 @@ import type { Op } from './key-ops.ts';
 
 /** The consumer of a delivery. Each promise resolves when the result is committed. */
 export interface DeliveryOwner {
+  readonly name: GroupName;
   /** How long the consumer's lease lasts at least, milliseconds. */
   readonly remainingMillis: number;
   /** Acknowledges a record, in one transaction with `ops` if there are any. */
@@ -66,6 +69,14 @@ export class Delivery implements Job {
     if (record.key !== undefined) this.key = record.key;
     this.deliveries = deliveries;
     this.sinceMillis = nowMillis;
+  }
+
+  /** A new stream of the same name repeats the sequences, and a restored cluster the indexes. Two
+   * streams can get records in one entry of the log, and two groups must not share their keys. */
+  get idempotencyKey(): string {
+    const { stream, group } = this.#consumer.name;
+    const parts = [stream, group, this.seq, this.index, this.timeMillis];
+    return `job-${hash('sha256', JSON.stringify(parts), 'hex').slice(0, 32)}`;
   }
 
   get signal(): AbortSignal {

@@ -53,6 +53,9 @@ export interface ConsumeOptions {
 export interface Job extends StreamRecord {
   /** How often the record was delivered, including this time. */
   readonly deliveries: number;
+  /** A text for the handler's own writes. It is the same in each delivery of this record to this
+   * group, and in no other. Add a suffix for each further write. */
+  readonly idempotencyKey: string;
   /** Aborted when the consumer does not hold the record any more, so that another one may get it.
    * The reason is a `QuorateError` with FENCED. */
   readonly signal: AbortSignal;

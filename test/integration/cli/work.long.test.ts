@@ -70,6 +70,9 @@ test('a command gets the record and its variables, and exit code 0 acknowledges 
   assert.equal(await workOn(stage, '--limit 1 --json', script), [
     '{"seq":3,"deliveries":1,"exitCode":0,"stopped":false}',
   ]);
+  await stage.line('append four -s jobs');
+  await workOn(stage, '--limit 1', 'echo "$QUORATE_JOB"');
+  assert.match(readFileSync(out, 'utf8'), /^job-\w{32}$/m);
   assert.is(errors, '');
 });
 

@@ -446,4 +446,27 @@ test('deleteAcknowledged deletes what a transaction has acknowledged', async () 
   assert.is((await clock.until(client.tail({ stream }))).firstSeq, 2);
 });
 
+test("a job's idempotency key is the same in each delivery, and in no other job", async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  const keys: string[] = [];
+  for (const _ of ['before a purge', 'after it']) {
+    await clock.until(client.txn({ do: ['a', 'b'].map((stream) => ({ append: 'job', stream })) }));
+    for (const [stream, group] of ['ax', 'ay', 'bx']) {
+      const done = new AbortController();
+      const consuming = client.consume({ stream, group, signal: done.signal }, (job) => {
+        keys.push(job.idempotencyKey);
+        return job.deliveries === 1 ? job.retry({ delayMillis: 0 }) : done.abort();
+      });
+      await clock.until(consuming);
+    }
+    for (const stream of 'ab') await clock.until(client.deleteStream(stream));
+  }
+  assert.equal(
+    keys,
+    [...new Set(keys)].flatMap((key) => [key, key]),
+  );
+  assert.is(keys.length, 12);
+});
+
 test.run();
