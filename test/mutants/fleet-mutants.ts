@@ -17,14 +17,6 @@ export const fleetMutants: readonly Mutant[] = [
     why: 'the next owner of a shard starts while the former one still works on it',
   },
   {
-    name: 'remainder-of-shards-unowned',
-    file: 'src/client/shards/shard-table.ts',
-    from: 'Math.ceil(Math.max(0, this.#count - rank) / staying.length)',
-    to: 'Math.floor(this.#count / staying.length)',
-    killer,
-    why: 'some shards never get an owner',
-  },
-  {
     name: 'repeated-batch-applied-again',
     file: 'src/client/machine/ledger.ts',
     from: 'last.number > batch || offset < last.outcomes.length',

@@ -95,7 +95,7 @@ export class ValueWriter {
   readonly #numbers = new Map<unknown, number>();
 
   /** @param what names the value in errors
-   * @param isState the value lives on beside its copies, so a getter would make them differ later */
+   * @param isState the value lives on beside its copies, so a getter would make them differ */
   constructor(value: unknown, what: string, isState = false) {
     this.#what = what;
     this.#isState = isState;

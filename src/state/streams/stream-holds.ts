@@ -1,6 +1,7 @@
 /**
- * Decides which records of a stream its consumer groups, or a program's state machine, still need. Every deletion of old records
- * asks here first, unless its caller has asked for `force`. Source: docs/adr/0022.
+ * Decides which records of a stream its consumer groups, or a program's state machine, still need.
+ * Every deletion of old records asks here first, unless its caller has asked for `force`.
+ * Source: docs/adr/0022.
  *
  * Invariant: from version 2 of the state machine on, neither a retention nor a trim deletes a
  * record that a group has not acknowledged. From version 3 on, they delete no record of a program's

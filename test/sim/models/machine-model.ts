@@ -422,7 +422,19 @@ export class MachineModel {
     for (let seq = first; delayMillis !== undefined && seq < stream.nextSeq; seq++) {
       this.groups.delay({ stream: op.stream, group: '' }, seq, { index, delayMillis });
     }
+    if (this.#isOfMachine(op.stream) && op.key === 'head') this.#replace(index, op);
     return first;
+  }
+
+  /** From version 3 on, only a snapshot releases the records of a program's machine. */
+  #isOfMachine(name: string): boolean {
+    return this.version >= 3 && name.startsWith('machine/');
+  }
+
+  #replace(index: Index, { stream, records }: AppendOp): void {
+    const { seq, first } = JSON.parse(textOf(records[0] as Uint8Array));
+    this.streams.get(stream.replace('//snapshots', '//log'))?.trim(index, seq + 1);
+    this.streams.get(stream)?.trim(index, first);
   }
 
   /** Groups hold the records of their streams from version 2 on. */
@@ -452,6 +464,10 @@ export class MachineModel {
     const isMade = change.kind === 'seal' || change.kind === 'setRetention';
     if (known === undefined && !isMade) return errorWord({ code: 'NOT_FOUND' }, index);
     const stream = known ?? this.#newStream(index, name);
+    const deletes = change.kind === 'trim' ? change.beforeSeq > stream.firstSeq : true;
+    if (this.#isOfMachine(name) && deletes) {
+      return errorWord({ code: 'CONFLICT', expected: stream.firstSeq }, index);
+    }
     const error = stream.change(index, change);
     if (error !== null) return errorWord(error, index);
     this.streams.set(name, stream);

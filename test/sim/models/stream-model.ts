@@ -147,10 +147,10 @@ export class StreamModel {
   /** Applies the limits for the number and the bytes of records. */
   retain(index: Index): void {
     const { recordsMax, bytesMax } = this.retention;
-    if (recordsMax !== null) this.#trim(index, this.nextSeq - recordsMax);
+    if (recordsMax !== null) this.trim(index, this.nextSeq - recordsMax);
     if (bytesMax !== null && this.#marks.length > 0) {
       const within = this.#marks.find(({ bytes }) => this.#bytes - bytes <= bytesMax);
-      this.#trim(index, (within ?? (this.#marks.at(-1) as Mark)).seq);
+      this.trim(index, (within ?? (this.#marks.at(-1) as Mark)).seq);
     }
   }
 
@@ -163,7 +163,7 @@ export class StreamModel {
     const old = timeCheckpoints.findLast(({ millis }) => newest.millis - millis > ageMillisMax);
     if (old === undefined) return;
     const young = this.records.findIndex((record) => record.index > old.index);
-    this.#trim(newest.index, young < 0 ? this.nextSeq : young + 1);
+    this.trim(newest.index, young < 0 ? this.nextSeq : young + 1);
   }
 
   /** Changes the stream. @returns the error; null: done. */
@@ -195,7 +195,7 @@ export class StreamModel {
         if (this.#neededSeq() < change.beforeSeq) {
           return { code: 'CONFLICT', expected: this.#neededSeq() };
         }
-        this.#trim(index, change.beforeSeq);
+        this.trim(index, change.beforeSeq);
         return null;
       case 'setRetention': {
         const { recordsMax, bytesMax, ageMillisMax } = change;
@@ -211,7 +211,8 @@ export class StreamModel {
     return this.#views.at(-1) as View;
   }
 
-  #trim(index: Index, beforeSeq: number): void {
+  /** Deletes the records below `beforeSeq` that no group needs. */
+  trim(index: Index, beforeSeq: number): void {
     const firstSeq = Math.max(this.firstSeq, Math.min(beforeSeq, this.nextSeq, this.#neededSeq()));
     if (firstSeq === this.firstSeq) return;
     this.firstSeq = firstSeq;

@@ -12,6 +12,7 @@ import type { StateMachine } from '../../../src/client/types/machine-shapes.ts';
 import type { ShardHandler } from '../../../src/client/types/shard-shapes.ts';
 import { CommandChecker } from '../checkers/command-checker.ts';
 import { ownedStream, ShardChecker, shardCount } from '../checkers/shard-checker.ts';
+import { demand } from '../checkers/violation.ts';
 import { fleetClass } from '../swarm.ts';
 import type { World } from '../world.ts';
 import { Programs } from './programs.ts';
@@ -185,6 +186,15 @@ class FleetProgram implements Program {
           }
         },
       );
+    }
+    if (choice === 3 && this.#fleet.world.checkers.model.version >= 3) {
+      // An operator tries to delete what the machine needs. A participant would get NOT_FOUND.
+      const stream = streamsOf('list')[rng.below(2) === 0 ? 'log' : 'snapshots'];
+      const trims = rng.below(2) === 0;
+      const deleting = trims
+        ? client.trim(1e9, { stream })
+        : client.setRetention({ recordsMax: 1 }, { stream });
+      calls.when(deleting, () => demand(false, () => `records of ${stream} were given up`));
     }
     for (let burst = choice === 2 ? 3 : 1; burst > 0; burst--) {
       const command = `${process.name}-${++this.#number}`;

@@ -76,7 +76,7 @@ test('commands of a machine do not fail because they share a record', async () =
   );
 });
 
-test('after late answers, calls with a shorter limit than that of the client still wait', async () => {
+test('after late answers, calls with a shorter limit than the client still wait', async () => {
   const { clock, cluster } = world();
   const client = cluster.client({ timeoutMillis: 120_000 });
   await clock.until(client.put('k', ''));
@@ -90,7 +90,7 @@ test('after late answers, calls with a shorter limit than that of the client sti
   assert.equal([...new Set(await clock.until(codesOf([...writes, ...reads])))], ['done']);
 });
 
-test('cancelling waiting writes takes linear time, and the others are written in order', async () => {
+test('cancelling waiting writes takes linear time, and the others keep their order', async () => {
   const { clock, cluster } = world();
   const [client, stop, { filter }] = [cluster.client(), new AbortController(), Queue.prototype];
   const calls = Array.from({ length: 3000 }, (_, at) =>

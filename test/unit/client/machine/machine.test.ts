@@ -201,7 +201,7 @@ function isPiece(command: Command): boolean {
 }
 
 for (const successor of ['starts', 'runs']) {
-  test(`a participant that ${successor} completes the snapshot of one that has crashed`, async () => {
+  test(`a participant that ${successor} completes the snapshot of a crashed one`, async () => {
     const { clock, cluster, open, stream, errors } = stage();
     const ann = await open('a', { snapshotBytes: 1000 });
     const running = successor === 'runs' ? await open('b', { snapshotBytes: 1_250_000 }) : null;
@@ -313,7 +313,7 @@ for (const ends of ['closes at once', 'is killed after a check']) {
   });
 }
 
-test('results are forgotten at a close or after their time, and no batch is applied again', async () => {
+test('results expire at a close or in time, and no batch is applied again', async () => {
   const { clock, cluster, open, clientAt, stream } = stage();
   const apply = (list: unknown[], item: unknown) => list.push(item) && 'r'.repeat(100_000);
   const [ann, bob] = [await open('a', { apply }), await open('b', { apply })];
@@ -359,7 +359,7 @@ test('a submit whose result has expired says that its command was applied', asyn
   assert.is(await clock.until(ann.submit('next')), 3);
 });
 
-test('a machine of release 0.2.0 opens whole, is compared with its votes, and goes on', async () => {
+test('a machine of release 0.2.0 opens, is compared with its votes, and goes on', async () => {
   const { clock, clientAt, stream } = stage();
   const client = clientAt('a');
   for (const line of fs

@@ -151,7 +151,7 @@ for (const lifeMillis of [300, 1500, 4000, 12_000]) {
   });
 }
 
-test('a newcomer that waits for a dead participant takes the place of one that leaves', async () => {
+test('a newcomer that waits for a dead participant replaces one that leaves', async () => {
   const { clock, cluster, join } = stage(4);
   const first = join('a');
   await clock.elapse(100);
