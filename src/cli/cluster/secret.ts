@@ -7,8 +7,9 @@ import { isatty } from 'node:tty';
 import { kind } from '../common/arguments.ts';
 import { secretOfCluster } from '../common/cluster-secret.ts';
 import { command } from '../common/command.ts';
-import { warn } from '../common/context.ts';
+import { type CommandContext, warn } from '../common/context.ts';
 import { UsageError } from '../common/error-text.ts';
+import { fileBytes } from '../text/input.ts';
 
 const create = command({
   description: 'create a secret file that only you can read',
@@ -64,21 +65,21 @@ const add = command({
   parameters: { '[file]': kind.name('secret file (default: ask, or read standard input)') },
   notes: 'From another machine: ssh host1 quorate secret show | quorate secret add',
   examples: ['secret add', 'secret add secret.key'],
-  async run({ file }, { report }) {
+  async run({ file }, context) {
     const { parseSecret } = await import('../../transport/network/network-secret.ts');
     const { keepSecret } = await import('../../transport/network/kept-secrets.ts');
-    const kept = keepSecret(parseSecret(await givenText(file)), 'added');
+    const kept = keepSecret(parseSecret(await givenText(file, context)), 'added');
     const [id] = kept.secret.ids;
-    report({ file: kept.file, id }, `${kept.file}: keeps the secret with id ${id}`);
+    context.report({ file: kept.file, id }, `${kept.file}: keeps the secret with id ${id}`);
   },
 });
 
 /** The text of a secret: from a file, a pipe, or the terminal, where it is not shown. */
-async function givenText(file: string | undefined): Promise<string> {
-  const { readSecretFile, readBounded } = await import('../../transport/network/secret-file.ts');
+async function givenText(file: string | undefined, context: CommandContext): Promise<string> {
+  const { readSecretFile, fileBytesMax } = await import('../../transport/network/secret-file.ts');
   if (file !== undefined) return readSecretFile(file);
-  // `process.stdin` would make a pipe non-blocking, and the read would fail while it is empty.
-  if (!isatty(0)) return readBounded('standard input', 0);
+  // A pipe may be non-blocking, so a synchronous read would fail while the pipe is empty.
+  if (!isatty(0)) return Buffer.from(await fileBytes('-', context, fileBytesMax)).toString();
   const { ask } = await import('../../server/process/terminal.ts');
   const { parseSecret } = await import('../../transport/network/network-secret.ts');
   // A wrong paste must not end the command, or the next one would go to the shell, and be shown.

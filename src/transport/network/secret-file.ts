@@ -14,7 +14,7 @@ import { type NetworkSecret, newSecret, parseSecret, secretText } from './networ
 import { readUpTo } from './small-file.ts';
 
 /** A secret file must be shorter than this, bytes. The maximum of four keys takes only 400. */
-const fileBytesMax = 64 * 1024;
+export const fileBytesMax = 64 * 1024;
 
 /** Permissions of the group and of all others. */
 const othersMask = 0o077;
@@ -101,7 +101,7 @@ function rejectOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
 }
 
 /** Reads a file or a pipe, whose size is not known beforehand. */
-export function readBounded(path: string, file: number): string {
+function readBounded(path: string, file: number): string {
   const bytes = readUpTo(file, fileBytesMax);
   if (bytes.length < fileBytesMax) return String(bytes);
   throw invalidInput(`${path}: it is too long for a secret`);
