@@ -5,11 +5,12 @@
 
 import { printable, printableLines } from '../../base/text/one-line.ts';
 import type { Client } from '../../client/client.ts';
-import { defaultTargets, splitTargets } from '../../client/default-targets.ts';
+import { defaultTargets, localTargets, splitTargets } from '../../client/default-targets.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
 import { terminalText } from '../text/printable.ts';
 import { UsageError } from './error-text.ts';
 import type { GlobalOptions } from './global-options.ts';
+import { notedTargets } from './noted-targets.ts';
 
 /** What the shell provides to its commands. */
 export interface ShellSide {
@@ -119,7 +120,8 @@ export class CommandContext {
 /** Connects to the servers that the options name. */
 export async function openClient(options: GlobalOptions, signal?: AbortSignal): Promise<Client> {
   const { connect } = await import('../../client/connect.ts');
-  const targets = await checkedTargets(targetsOf(options));
+  const named = targetsOf(options);
+  const targets = await checkedTargets((named === localTargets && (await notedTargets())) || named);
   const secret = await credentialsOf(options);
   const timeoutMillis = timeLimitOf(options);
   // A command is too short for a move to the leader to pay off. The targets are tried in order,

@@ -7,6 +7,7 @@
  * Invariant: the note is removed only when every other member is known to be on this machine.
  */
 
+import { existsSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import * as v from 'valibot';
@@ -16,7 +17,7 @@ import type { Log } from '../../base/log.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
 import { readChecked, writeChecked } from '../../storage/disk/checked-file.ts';
 import { promised } from '../../storage/disk/disk-errors.ts';
-import { stateDirectory } from '../../transport/network/account-directories.ts';
+import { notesDirectory } from '../../transport/network/account-directories.ts';
 import { sha256 } from '../data-directory/bootstrap.ts';
 import { directoryAt } from '../data-directory/directory-access.ts';
 import { isOnThisMachine } from '../own-machine.ts';
@@ -28,11 +29,12 @@ const membersMax = 8;
 const addressesEach = 2;
 
 const noteSchema = v.object({
+  data: v.string(),
   clusterName: v.string(),
   addresses: v.pipe(v.array(v.string()), v.nonEmpty()),
 });
 
-/** The name of a cluster, and the addresses of members on other machines. */
+/** A data directory, the name of its cluster, and the addresses of members on other machines. */
 export type Noted = v.InferOutput<typeof noteSchema>;
 
 /** The note of one data directory. No method fails: a server runs without its note, and warns. */
@@ -52,10 +54,7 @@ export class ClusterNote {
   /** @returns null if there is no note */
   async read(): Promise<Noted | null> {
     if (!(await this.#exists())) return null;
-    const { directory, name } = this.#file();
-    return promised<Noted>((done) => {
-      readChecked(directoryAt(directory), name, format, noteSchema, done);
-    }).catch((error: Error) => this.#warn(error));
+    return readNote(this.#file().name).catch((error: Error) => this.#warn(error));
   }
 
   /** Writes or removes the note, in the background.
@@ -99,7 +98,7 @@ export class ClusterNote {
   }
 
   #file() {
-    const directory = join(stateDirectory(), 'clusters');
+    const directory = notesDirectory();
     const name = `${sha256(utf8Bytes(this.#data))}.json`;
     return { directory, name, path: join(directory, name) };
   }
@@ -112,6 +111,22 @@ export class ClusterNote {
     this.#hasWarned = true;
     return null;
   }
+}
+
+/** The cluster of the account's data directories that still exist; null: there is none, or there
+ * may be several. */
+export async function onlyNotedCluster(): Promise<Noted | null> {
+  const names = await fs.readdir(notesDirectory()).catch(() => []);
+  const notes = await Promise.all(names.map((name) => readNote(name).catch(() => null)));
+  const [first = null, ...more] = notes.filter((note) => note !== null && existsSync(note.data));
+  const isOnly = more.every((note) => note?.addresses.some((at) => first?.addresses.includes(at)));
+  return isOnly ? first : null;
+}
+
+function readNote(name: string): Promise<Noted> {
+  return promised((done) =>
+    readChecked(directoryAt(notesDirectory()), name, format, noteSchema, done),
+  );
 }
 
 /** Whether a member is on this machine. Only such a member tells its loopback addresses. One

@@ -32,7 +32,8 @@ export async function offerNewCluster(addresses: readonly string[], ask: Ask): P
   return /^y(es)?$/i.test(answer?.trim() ?? '');
 }
 
-function isListening(address: string): Promise<boolean> {
+/** Whether anything accepts a connection at this address. */
+export function isListening(address: string): Promise<boolean> {
   const socket = connect({ host: hostOf(address), port: portOf(address), timeout: dialMillis });
   return new Promise<boolean>((resolve) => {
     const no = (): void => resolve(false);

@@ -18,6 +18,11 @@ export function stateDirectory(): string {
   return directoryOf('XDG_STATE_HOME', '.local/state');
 }
 
+/** The directory for the notes of clusters. @throws Error if the account has no home */
+export function notesDirectory(): string {
+  return join(stateDirectory(), 'clusters');
+}
+
 function directoryOf(variable: string, inHome: string): string {
   const given = process.env[variable] ?? '';
   // The specification calls a relative path invalid: it would depend on the working directory.

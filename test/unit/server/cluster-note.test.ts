@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Log, silentLog } from '../../../src/base/log.ts';
-import { ClusterNote } from '../../../src/server/cluster-note/cluster-note.ts';
+import { ClusterNote, onlyNotedCluster } from '../../../src/server/cluster-note/cluster-note.ts';
 import { heedNote } from '../../../src/server/cluster-note/lost-data.ts';
 import { type Ask, offerNewCluster } from '../../../src/server/cluster-note/new-cluster-offer.ts';
 import { namesOtherServer } from '../../../src/server/own-machine.ts';
@@ -70,6 +70,20 @@ test('a home that cannot be written gives one warning, and none for one machine'
   fs.writeFileSync(join(home, 'state'), '');
   assert.equal([await noted([['127.0.0.1:1']]), warnings.length], [undefined, 0]);
   assert.equal([await noted([[far]], [['192.0.2.8:1']]), warnings.length], [undefined, 1]);
+});
+
+test('commands use noted members only if their data exists, and is of one cluster', async () => {
+  const members = async (): Promise<unknown> => (await onlyNotedCluster())?.addresses;
+  await noted([[far]]);
+  assert.is(await members(), undefined);
+  fs.mkdirSync(data);
+  assert.equal(await members(), [far]);
+  data = join(home, 'second');
+  fs.mkdirSync(data);
+  await noted([[far]]);
+  assert.equal(await members(), [far]);
+  await noted([['192.0.2.8:5555']]);
+  assert.is(await members(), undefined);
 });
 
 test('a damaged note gives a warning', async () => {
