@@ -1,8 +1,7 @@
 /**
  * One run of a server: its node and its network, from opening the log until closing it. It has
  * the order of starts and stops, and the reactions to a removal, a wrong state and a copied data
- * directory. It also decides from the settings whether the server may create a cluster, alone or
- * with others. supervisor.ts may start several runs in one process.
+ * directory. supervisor.ts may start several runs in one process.
  */
 
 import { randomInt } from 'node:crypto';
@@ -16,7 +15,7 @@ import type { Usage } from '../base/metrics/usage.ts';
 import { backgroundClock, nodeClock } from '../base/node-clock.ts';
 import { Rng } from '../base/rng.ts';
 import type { Signer } from '../base/signer.ts';
-import type { BootstrapPlan } from '../cluster/bootstrap/bootstrap-runner.ts';
+import { type Intent, intentOf } from '../cluster/bootstrap/rules/intent.ts';
 import {
   ClusterNode,
   type ClusterNodeDeps,
@@ -53,7 +52,7 @@ import type { Ask } from './process/terminal.ts';
 import { programVersion } from './program-version.ts';
 import { isReady } from './readiness.ts';
 import { statusOf } from './remote-status.ts';
-import { Greeter } from './secret/greeter.ts';
+import { SecretRequest } from './secret/secret-request.ts';
 import { isUndecided, type ServerSecret } from './secret/server-secret.ts';
 import type { ServerConfig } from './settings/config.ts';
 import { hashText, usesTls } from './settings/http-settings.ts';
@@ -95,7 +94,7 @@ export class RunningServer implements ServerRun {
   readonly ended = this.#end.promise;
   readonly #config: ServerConfig;
   readonly #deps: RunDeps;
-  readonly #greeter: Greeter;
+  readonly #intent: Intent;
   readonly #clusterName: string;
   readonly #directory: OpenDirectory;
   readonly #space: SpaceWaiter;
@@ -119,7 +118,8 @@ export class RunningServer implements ServerRun {
   #hasLeft = false;
   #founding: Promise<void> | null = null;
 
-  constructor({ others, clusterName = clusterNameDefault, secret }: RunHints, deps: RunDeps) {
+  constructor(hints: RunHints, deps: RunDeps) {
+    const { others, clusterName = clusterNameDefault, secret } = hints;
     const { config, directory } = deps;
     // A server that has joined meanwhile must keep the secret with which it got in.
     if (secret !== undefined && isUndecided(directory)) deps.secret.use(secret);
@@ -136,13 +136,15 @@ export class RunningServer implements ServerRun {
     const gossipRng = new Rng(randomInt(2 ** 47));
     const loopDelayMillis = (): number => this.#loopDelay.millis();
     const run = randomHex(runIdBytes);
-    this.#greeter = this.#makeGreeter(others);
-    this.#transport = this.#network(deps, { seed: rng.uint32(), run });
+    const ownPort = (): number => portOf(this.addresses[0] ?? '') || deps.port;
+    const secrets = new SecretRequest(this.#clusterName, { ...deps, ownPort });
+    this.#transport = this.#network(deps, { seed: rng.uint32(), run }, hints.heard === undefined);
     const copies = this.#copyAlarm();
     const disk = new DiskUse(config.data);
     this.#restored = this.#restoredDirectory();
+    this.#intent = this.#makeIntent();
     this.#node = new ClusterNode(
-      { ...this.#nodeOptions(others, signer, deps.noted.hasLostData), run },
+      { ...this.#nodeOptions(hints, signer), run },
       {
         clock: guardedClock(nodeClock, this.#log),
         rng,
@@ -155,14 +157,15 @@ export class RunningServer implements ServerRun {
         clients: () =>
           this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, this.#localClients),
         ...deps.reports,
-        strangers: this.#greeter,
+        secrets,
         ...((config.open || config.localAccounts.length > 0) &&
           config.secret === null && {
             validateNewcomer: (at) => validateNewcomer(this.#node.api, at),
           }),
         create: () => this.#create(),
-        takeClusterName: (clusterName) => {
-          void this.#stop({ reason: 'adopted', message: 'stopped', clusterName });
+        startOver: (clusterName, heard) => {
+          const next = { clusterName, heard, secret: secrets.taken };
+          void this.#stop({ reason: 'adopted', message: 'stopped', ...next }, others);
         },
         gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
@@ -182,15 +185,10 @@ export class RunningServer implements ServerRun {
     this.#upkeep.start();
   }
 
-  #nodeOptions(
-    others: readonly string[],
-    signer: Signer,
-    hasLostData: boolean,
-  ): ClusterNodeOptions {
+  #nodeOptions({ others, heard = [] }: RunHints, signer: Signer): ClusterNodeOptions {
     const config = this.#config;
     const directory = this.#directory;
     const bootstrap = {
-      expect: expectOf(config, hasLostData),
       signed: directory.signed,
       signer,
       hash: sha256,
@@ -224,42 +222,35 @@ export class RunningServer implements ServerRun {
       seedSources: seedSources(config),
       addressBook: directory.addresses,
       ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
-      createsAlone: this.#createsAlone,
-      createsWithoutPeers: config.leader && former === undefined && config.restoreFrom === null,
-      mayGiveUp: !config.leader,
+      intent: this.#intent,
       foundBefore: others,
-      hasLostData: hasLostData && former === undefined,
-      awaitsRestore: config.restoreFrom !== null,
-      usesMdns: config.mdns,
+      heardBefore: heard,
     };
   }
 
-  #makeGreeter(others: readonly string[]): Greeter {
-    const { config, directory, noted } = this.#deps;
-    const expect = expectOf(config, noted.hasLostData);
-    const isAlone = this.#createsAlone || (config.leader && config.restoreFrom === null);
-    const together = expect === null ? 'join' : 'together';
-    const unrestored = isAlone ? 'alone' : together;
-    const way = directory.identity.restored === undefined ? unrestored : 'restored';
-    const clusterName = this.#clusterName;
-    return new Greeter(
-      { name: config.id, clusterName, way, expect: expect === 'peers' ? null : expect },
-      {
-        ...this.#deps,
-        clock: nodeClock,
-        seeds: () => this.#node.seeds,
-        ownPort: () =>
-          this.addresses[0] === undefined ? this.#deps.port : portOf(this.addresses[0]),
-        found: (secret) => {
-          void this.#stop({ reason: 'adopted', message: 'stopped', clusterName, secret }, others);
-        },
-      },
-    );
+  #makeIntent(): Intent {
+    const { expect, leader, mdns, role, restoreFrom, port, peers } = this.#config;
+    const { membership, identity, signed } = this.#directory;
+    const asMember = this.#restored === null ? 'member' : 'restored';
+    const asNew = signed === null ? 'empty' : 'signed';
+    const fixed = peers.length > 0 ? 'fixed' : 'none';
+    return intentOf({
+      directory: membership ? asMember : identity.former ? 'evicted' : asNew,
+      hasLostData: this.#deps.noted.hasLostData,
+      peers: seedSources(this.#config).length > 0 ? 'changing' : fixed,
+      expect,
+      leader,
+      usesMdns: mdns,
+      isReplica: role === 'replica',
+      awaitsRestore: restoreFrom !== null,
+      hasAnyPort: port === 0,
+    });
   }
 
   #network(
     { port, sockets: socketsMax, security: { admission, certificates, expiry } }: RunDeps,
     randomValues: { readonly seed: number; readonly run: string },
+    isFirstRun: boolean,
   ) {
     const { host, advertise, mdns, secret } = this.#config;
     const clusterName = this.#clusterName;
@@ -268,6 +259,8 @@ export class RunningServer implements ServerRun {
     const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
     const limits = {
       socketsMax,
+      needsMdns: !hasPeers(this.#config) && isFirstRun,
+      lacksSecret: () => this.#deps.secret.isMissing,
       electionTimeoutMillis: this.#config.electionTimeoutMin,
       queuedBytesMax: { consensus: peerQueue, entries: peerQueue, forward: peerQueue },
     };
@@ -281,7 +274,11 @@ export class RunningServer implements ServerRun {
           if (client.isCertified) expiry?.connected(socket);
           this.#fronts.grpc.accept(socket, client);
         },
-        greetings: this.#greeter,
+        greetings: {
+          own: () => this.#node.greeting,
+          heard: (neighbour) => this.#node.heard(neighbour),
+          hasSecret: this.#deps.secret.isThere,
+        },
         hasUsers: () => this.#fronts.grpc.authorizer?.mayHaveUsers ?? true,
         zooKeeper: {
           isOpen: this.#config.zookeeperOpen,
@@ -332,18 +329,8 @@ export class RunningServer implements ServerRun {
   }
 
   /** The servers that wait for this cluster's secret, as they describe themselves. */
-  get waiting(): Greeter['waiting'] {
-    return this.#greeter.waiting;
-  }
-
-  /** Whether this server may create a cluster by itself. It may not if its settings say to join
-   * others, if it has signed a bootstrap record with others, or if it was evicted and must join
-   * again. */
-  get #createsAlone(): boolean {
-    const { identity, signed } = this.#directory;
-    if (this.#config.role === 'replica' || this.#config.restoreFrom !== null) return false;
-    const looksForOthers = hasPeers(this.#config) || bootstrapsTogether(this.#config);
-    return !looksForOthers && identity.former === undefined && signed === null;
+  get waiting(): ServerRun['waiting'] {
+    return this.#node.strangers.waiting;
   }
 
   status(): ClusterStatus {
@@ -389,7 +376,6 @@ export class RunningServer implements ServerRun {
     await this.#startNode(membership && opened && { membership, opened }, giveUp);
     const [address] = this.#config.advertise.length === 0 ? this.addresses : [];
     if (address !== undefined) this.#deps.port ||= portOf(address);
-    this.#greeter.start();
     return 'started';
   }
 
@@ -409,11 +395,8 @@ export class RunningServer implements ServerRun {
       }
       return this.#node.start({ membership, opened });
     }
-    const { leader, mdns, host, port } = this.#config;
-    // No cluster can find a server whose port changes at each start, unless mDNS announces it. So
-    // such a server need not search, and creates its cluster at once.
-    const isUnknown = port === 0 && !mdns;
-    if (this.#createsAlone && (leader || isUnknown)) {
+    const { host, port } = this.#config;
+    if (this.#intent.kind === 'create') {
       for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
       return this.#node.start(await this.#found(giveUp));
     }
@@ -423,7 +406,6 @@ export class RunningServer implements ServerRun {
   /** Releases the resources of a failed start. */
   async abandon(): Promise<void> {
     this.#endWaits();
-    this.#greeter.stop();
     for (const front of this.#fronts.all) front.leave();
     this.#upkeep.stop();
     await Promise.all([this.#restored?.close(), this.#node.stop().catch(() => {})]);
@@ -445,7 +427,6 @@ export class RunningServer implements ServerRun {
 
   async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
     this.#endWaits();
-    this.#greeter.stop();
     // The node reports a removal in the middle of applying the log, and must not stop there.
     await Promise.resolve();
     this.#upkeep.stop();
@@ -477,7 +458,7 @@ export class RunningServer implements ServerRun {
   async #found(
     giveUp: AbortSignal,
   ): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
-    this.#greeter.creates();
+    this.#deps.secret.beforeCreating(this.#clusterName);
     const { incarnation, privateKey } = this.#directory.identity;
     const self = { peerId: peerIdOfKey(privateKey), incarnation, name: this.#config.id };
     const { membership: own, base } = bootstrapAlone(this.#clusterName, self);
@@ -545,22 +526,4 @@ export class RunningServer implements ServerRun {
     this.#log.warn({ index }, message);
     void this.#stop({ reason: 'removed', message });
   }
-}
-
-/** How many servers create the cluster together with this one. */
-function expectOf(config: ServerConfig, hasLostData: boolean): BootstrapPlan['expect'] {
-  const { expect, peers, leader, role, restoreFrom } = config;
-  if (expect !== null) return bootstrapsTogether(config) ? expect : null;
-  // Only a fixed list of peers says who creates the cluster. DNS or a command may show each server
-  // a part of the list, and the servers of each part would then create a cluster of their own.
-  const isFixed = peers.length > 0 && seedSources(config).length === 0;
-  const mayCreate = role !== 'replica' && restoreFrom === null && !hasLostData;
-  return isFixed && mayCreate && !leader ? 'peers' : null;
-}
-
-function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): boolean {
-  // With `restore-from`, servers never create a cluster together, because an empty cluster could
-  // take the place of the restored one.
-  if (restoreFrom !== null) return false;
-  return expect === 'srv' ? !leader : (expect ?? 1) > 1;
 }

@@ -12,6 +12,7 @@
 
 import type { UsageSource } from '../base/metrics/usage.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import type { Neighbour } from '../transport/messages/greeting.ts';
 import type { KeptSecret } from '../transport/network/kept-secrets.ts';
 import type { ClientStream } from '../transport/transport.ts';
 
@@ -24,7 +25,9 @@ export interface RunHints {
    * @default it has adopted none */
   readonly clusterName?: string;
   /** The secret that the server has found. @default it keeps the one that it has */
-  readonly secret?: KeptSecret;
+  readonly secret?: KeptSecret | undefined;
+  /** The members that the server has heard of. @default none */
+  readonly heard?: readonly Neighbour[];
 }
 
 /** Why one run of a server ended, which decides whether the supervisor starts another. */

@@ -26,11 +26,11 @@ export const bootstrapMutants: readonly Mutant[] = [
   },
   {
     name: 'creates-without-looking',
-    file: 'src/cluster/discovery/cluster-discovery.ts',
-    from: 'const steps = 12;',
-    to: 'const steps = 1;',
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
+    from: 'const listenMillis = 1200;',
+    to: 'const listenMillis = 100;',
     killer: {
-      file: 'unit/cluster/discovery/cluster-discovery.test.ts',
+      file: 'unit/cluster/discovery/sightings.test.ts',
       test: 'a member that finds it within that second',
     },
     why: 'a server that lost its disk creates a second, empty cluster beside its own',
@@ -38,8 +38,8 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'each-searcher-creates',
     file: 'src/cluster/bootstrap/rules/first-start.ts',
-    from: "other.state === 'searching' && competes",
-    to: "other.state === 'waiting' && competes",
+    from: "competes = answer === 'searching'",
+    to: "competes = answer === 'waiting'",
     killer: {
       file: 'sim/scenarios/discovery.long.test.ts',
       test: 'five servers that start together',
@@ -47,15 +47,12 @@ export const bootstrapMutants: readonly Mutant[] = [
     why: 'five servers that are started together create five clusters',
   },
   {
-    name: 'joins-on-hearsay',
-    file: 'src/cluster/bootstrap/rules/first-start.ts',
-    from: "having('missedHere');",
-    to: "having('missedHere', 'missedElsewhere');",
-    killer: {
-      file: 'unit/cluster/bootstrap/first-start.test.ts',
-      test: 'missed at another address',
-    },
-    why: 'a new server joins a foreign cluster that misses a server of the same name',
+    name: 'members-do-not-knock',
+    file: 'src/cluster/wiring/cluster-node.ts',
+    from: 'void deps.secrets.greet(address, this.greeting);',
+    to: 'void address;',
+    killer: { file: 'sim/scenarios/default-start.long.test.ts', test: 'the address of the first' },
+    why: 'a first server with a new disk and a new home creates a second cluster',
   },
   {
     name: 'first-of-several-clusters-is-joined',
@@ -71,23 +68,23 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'namesakes-join-together',
     file: 'src/cluster/bootstrap/rules/first-start.ts',
-    from: '!mayJoin || other.name === self.name',
+    from: '(!mayJoin || isNamesake)',
     to: '!mayJoin',
     killer: { file: 'sim/scenarios/discovery.long.test.ts', test: 'of two servers with one name' },
     why: 'two servers with the same name, of different owners, join one cluster',
   },
   {
     name: 'failing-source-allows-creating',
-    file: 'src/cluster/join/cluster-join.ts',
-    from: 'foundNone(this.#seeds.problems.length === 0);',
-    to: 'foundNone(true);',
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
+    from: ' && !view.isSourceFailing',
+    to: '',
     killer: { file: 'unit/cluster/discovery/seeds.test.ts', test: 'no cluster may be created' },
     why: 'with --leader, an outage of DNS creates a second cluster',
   },
   {
     name: 'neighbours-count-beside-peers',
     file: 'src/cluster/bootstrap/cluster-formation.ts',
-    from: 'return this.#named.has(peer) || this.#bootstrapRunner?.hasSignedWith(peer) === true;',
+    from: 'return this.#named.has(peer) || this.#deps.bootstrapRunner?.hasSignedWith(peer) === true;',
     to: 'return true;',
     killer: {
       file: 'unit/cluster/bootstrap/bootstrap-runner.test.ts',
@@ -162,9 +159,9 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'different-peers-create-a-cluster',
     file: 'src/cluster/bootstrap/rules/named-peers.ts',
-    from: 'return set.size === peerIds.length && peerIds.every((each) => set.has(each));',
-    to: 'return set.size === peerIds.length;',
-    killer: { file: 'sim/scenarios/peer-graphs.long.test.ts', test: 'form a ring wait' },
+    from: 'for (const each of named ?? []) set.add(each.peerId);',
+    to: 'for (const each of named ?? []) if (set.size < 2) set.add(each.peerId);',
+    killer: { file: 'sim/scenarios/peer-graphs.long.test.ts', test: 'form a ring create' },
     why: 'servers that name others create a cluster without those, which may have one',
   },
   {

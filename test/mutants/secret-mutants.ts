@@ -5,24 +5,24 @@
 import type { Mutant } from './mutant.ts';
 
 const servers = 'integration/server/own-secret.long.test.ts';
-const neighbours = 'unit/server/neighbours.test.ts';
+const defaultStart = 'sim/scenarios/default-start.long.test.ts';
 
 export const secretMutants: readonly Mutant[] = [
   {
     name: 'secret-each-machine-creates',
-    file: 'src/server/secret/neighbours.ts',
-    from: 'restored ?? inState(self.state).find(precedes)',
-    to: 'restored',
-    killer: { file: neighbours, test: 'one creates' },
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
+    from: "const ahead = aheadOf(view, 'searching');",
+    to: 'const ahead = undefined;',
+    killer: { file: defaultStart, test: 'one creates the cluster' },
     why: 'machines that start together become one cluster each',
   },
   {
-    name: 'secret-locked-out-server-creates',
+    name: 'secret-taken-cluster-forgotten',
     file: 'src/cluster/bootstrap/cluster-formation.ts',
-    from: ' && !strangers?.objection',
-    to: '',
-    killer: { file: servers, test: 'invents nothing' },
-    why: 'a server that lacks the secret of its peers creates a second cluster',
+    from: 'this.#deps.startOver(clusterName, heard);',
+    to: 'this.#deps.startOver(clusterName, []);',
+    killer: { file: defaultStart, test: 'has heard a knock' },
+    why: 'a server that gets the secret while its cluster is down creates a second one',
   },
   {
     name: 'secret-forgotten-opens-data',

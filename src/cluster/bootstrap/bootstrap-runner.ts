@@ -8,7 +8,6 @@
  */
 
 import type { Timer } from '../../base/clock.ts';
-import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import type { Signer } from '../../base/signer.ts';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import type { DataDirectory } from '../../replica/data-directory.ts';
@@ -19,6 +18,8 @@ import type { JoinDeps } from '../join/join-deps.ts';
 import { Bootstrap } from './rules/bootstrap.ts';
 import type { BootstrapInput, BootstrapOutput, Sighting } from './rules/bootstrap-io.ts';
 import type { Hash } from './rules/bootstrap-record.ts';
+import { hasCount } from './rules/first-start.ts';
+import type { Intent } from './rules/intent.ts';
 
 /**
  * How long the bootstrap members must have seen one another before one proposes a record,
@@ -44,12 +45,6 @@ export interface BootstrapStore extends Pick<DataDirectory, 'keepIdentity'> {
 
 /** How this server may create a cluster together with others. */
 export interface BootstrapPlan {
-  /**
-   * The setting EXPECT: how many servers create the cluster. `srv`: as many as there are seed
-   * addresses. `peers`: this server and those at its PEERS, if all make the same set. Null: this
-   * server starts no new bootstrap, but continues a bootstrap whose record it has signed.
-   */
-  readonly expect: number | 'srv' | 'peers' | null;
   /** The signed bootstrap record in the data directory; null: there is none. */
   readonly signed: SignedBootstrap | null;
   readonly signer: Signer;
@@ -63,6 +58,7 @@ export interface BootstrapPlan {
 export type BootstrappedCluster = Extract<BootstrapOutput, { type: 'found' }>;
 
 export interface BootstrapRunnerDeps extends Omit<JoinDeps, 'requests' | 'prober'> {
+  readonly intent: Pick<Intent, 'expect'>;
   /** Whether this server was started with addresses of peers (the setting PEERS). */
   readonly hasPeers: boolean;
   /** Called when another bootstrap member reports the addresses of a third server to dial. */
@@ -93,7 +89,7 @@ export class BootstrapRunner {
       clusterName,
       version,
       self: { peerId: deps.transport.self, incarnation, name },
-      expect: typeof plan.expect === 'number' ? plan.expect : null,
+      expect: null,
       clusterId,
       signed: plan.signed,
       nonce: plan.randomHex(),
@@ -128,13 +124,13 @@ export class BootstrapRunner {
 
   /** Whether a bootstrap is in progress: this server has EXPECT, or has signed a record. */
   get isActive(): boolean {
-    const hasExpect = this.#plan.expect !== null && this.#plan.expect !== 'peers';
+    const hasExpect = hasCount(this.#deps.intent.expect);
     return !this.#bootstrap.isClosed && (hasExpect || !this.#bootstrap.mayJoin);
   }
 
-  /** Whether this server has no EXPECT, and creates a cluster with its peers if they agree. */
-  get countsPeers(): boolean {
-    return this.#plan.expect === 'peers' && !this.#bootstrap.isClosed;
+  /** Without EXPECT: this server and those that its PEERS name, directly or not. */
+  get named(): readonly PeerId[] {
+    return this.#bootstrap.named;
   }
 
   /** Whether the record that this server has signed names the peer. */
@@ -161,21 +157,12 @@ export class BootstrapRunner {
     this.#step({ type: 'seen', server });
   }
 
-  /** With EXPECT=srv, takes the number of known seed addresses as the number of bootstrap members.
-   * A single seed never creates a cluster. */
-  seedsCounted(count: number): void {
-    if (this.#plan.expect !== 'srv') return;
-    this.#step({ type: 'counted', expect: count > 1 ? count : null });
-  }
-
-  /** Without EXPECT, takes this server and those at its PEERS as the bootstrap members.
-   * @param named the other servers; none unless each address in PEERS has an empty server */
-  peersCounted(named: readonly PeerAddresses[]): void {
-    if (!this.countsPeers) return;
+  /** Sets with whom this server may sign a new record. With `expect` null, it signs none. */
+  allow(signers: Omit<Extract<BootstrapInput, { type: 'counted' }>, 'type'>): void {
+    this.#step({ type: 'counted', ...signers });
     const { peers } = this.#deps;
-    peers.keepForNow(named.map(({ peerId }) => ({ peerId, addresses: peers.addressesOf(peerId) })));
-    if (named.length === 0) this.#step({ type: 'counted', expect: null });
-    else this.#step({ type: 'counted', expect: named.length + 1, named });
+    const others = this.named.slice(1);
+    peers.keepForNow(others.map((peerId) => ({ peerId, addresses: peers.addressesOf(peerId) })));
   }
 
   linkDown(peerId: PeerId): void {
@@ -194,11 +181,6 @@ export class BootstrapRunner {
     }
   }
 
-  /** Signs nothing from now on, because a cluster has admitted this server. */
-  admitted(): void {
-    this.#step({ type: 'counted', expect: null });
-  }
-
   /** Ends the bootstrap, because this server has become a member of a cluster in another way. The
    * membership must be on disk. */
   joined(clusterId: string): void {
@@ -206,15 +188,17 @@ export class BootstrapRunner {
   }
 
   #learnedOf(peer: PeerId, addresses: readonly string[]): void {
-    const { transport, discovered } = this.#deps;
-    if (!this.isActive || this.countsPeers) return;
-    if (peer !== transport.self && !transport.isLinked(peer)) discovered(addresses);
+    const { transport, peers, intent, discovered } = this.#deps;
+    if (this.#bootstrap.isClosed || peer === transport.self || transport.isLinked(peer)) return;
+    if (intent.expect === 'peers') peers.learn([{ peerId: peer, addresses }]);
+    else if (this.isActive) discovered(addresses);
   }
 
   // ---- tasks ----
 
   #tick(): void {
-    if (this.#stopped || !(this.isActive || this.countsPeers)) return;
+    const maySign = this.#deps.intent.expect !== null || !this.mayJoin;
+    if (this.#stopped || this.#bootstrap.isClosed || !maySign) return;
     this.#step({ type: 'tick' });
     this.#timer = this.#deps.clock.after(tickMillis, () => this.#tick());
   }

@@ -1,32 +1,24 @@
 /**
- * Runs the first start after a restore from a backup (rules/restored-start.ts). The runner dials
- * PEERS, the servers that mDNS finds and the servers that other restored servers know, and carries
- * out each step. Until the runner ends, this server is in no cluster, and serves no data.
+ * Runs the first start after a restore from a backup (rules/restored-start.ts), in the rounds of
+ * cluster-formation.ts. Until the runner ends, this server is in no cluster, and serves no data.
  *
  * Invariant: this server's group (the names of the restored servers that it has heard of) is on
  * disk before a handshake reports the group, and no step is taken during the write.
  */
 
 import type { RestoredReport } from '../../transport/messages/handshake.ts';
-import type { Handshake, PeerId } from '../../transport/transport.ts';
-import type { Search } from '../discovery/address-prober.ts';
+import type { PeerId } from '../../transport/transport.ts';
 import type { Seeds } from '../discovery/seeds.ts';
 import type { JoinDeps } from '../join/join-deps.ts';
-import { isStartupState } from './rules/first-start.ts';
+import type { Sighting } from './rules/first-start-io.ts';
 import { hasSameBackup, type ReachedServer, restoredStep } from './rules/restored-start.ts';
 
 /** The time between two decisions of a restored server, milliseconds. A start takes about four. */
 const stepMillis = 200;
 
-/** How long a member may take to answer, milliseconds. */
-const answerMillisMax = 3000;
-
 /** How long a restored server without PEERS looks for other servers before its first decision,
  * milliseconds. mDNS needs about a second. */
 const searchMillis = 1500;
-
-/** Most addresses that are dialled besides the seeds. */
-const addressesMax = 256;
 
 /** What the first start after a restore needs of the server. */
 export interface RestoredPlan {
@@ -46,186 +38,93 @@ export interface RestoredPlan {
 }
 
 /** Decides with the other restored servers whether this server starts the cluster or joins it. */
-export class RestoredStartRunner implements Search {
+export class RestoredStartRunner {
+  /** Describes in one line what this restored server waits for. */
+  waitingFor = 'other restored servers';
+  /** Whether this server only waits for servers that are not started yet, and not for an
+   * operator. */
+  isEarly = true;
   readonly #plan: RestoredPlan;
   readonly #seeds: Seeds;
   readonly #deps: JoinDeps;
-  /** Addresses that mDNS or other restored servers have reported. */
-  readonly #discovered = new Set<string>();
-  /** Peers that have had a link to this server. */
-  readonly #seen = new Set<PeerId>();
-  /** For each member that has answered: whether its cluster knows the name of this server. */
-  readonly #knowsName = new Map<PeerId, boolean>();
-  /** When the next step is due, monotonic milliseconds. Infinite while a step is carried out. */
-  #stepAtMillis = Number.POSITIVE_INFINITY;
-  #waitingFor = 'other restored servers';
-  #hasConflict = false;
+  /** When the next step is due, by the time of the sightings. Infinite during a step. */
+  #stepAtMillis: number;
 
   constructor(plan: RestoredPlan, seeds: Seeds, deps: JoinDeps) {
     this.#plan = plan;
     this.#seeds = seeds;
     this.#deps = deps;
+    this.#stepAtMillis = seeds.areGiven ? stepMillis : searchMillis;
   }
 
-  /** Starts looking for other restored servers. The transport must have started before. */
-  start(): void {
-    this.#seeds.refresh();
-    this.#stepAfter(this.#seeds.areGiven ? stepMillis : searchMillis);
-    this.#deps.prober.add(this);
-  }
-
-  stop(): void {
-    this.#deps.prober.remove(this);
-  }
-
-  addresses(): readonly string[] {
-    return [...this.#seeds.addresses, ...this.#discovered];
-  }
-
-  poll(): void {
-    if (this.#deps.clock.monotonicMillis() < this.#stepAtMillis) return;
+  /** Takes the next step, if it is due. */
+  step(sightings: readonly Sighting[], nowMillis: number): void {
+    if (nowMillis < this.#stepAtMillis) return;
     this.#stepAtMillis = Number.POSITIVE_INFINITY;
-    this.#step();
-  }
-
-  /** Describes in one line what this restored server waits for. */
-  get waitingFor(): string {
-    return this.#waitingFor;
-  }
-
-  /** Whether this server only waits for servers that are not started yet, and not for an
-   * operator. */
-  get isEarly(): boolean {
-    return !this.#hasConflict;
-  }
-
-  /** Notes that a link to this peer is up. */
-  seen(peer: PeerId): void {
-    if (this.#seen.size < addressesMax) this.#seen.add(peer);
-  }
-
-  /** Adds the addresses of a server that mDNS found. They are ignored if PEERS is set. */
-  discovered(addresses: readonly string[]): void {
-    if (!this.#seeds.areGiven) this.#addAddresses(addresses);
-  }
-
-  get #own(): RestoredReport {
-    return this.#deps.peers.self.restored as RestoredReport;
-  }
-
-  #stepAfter(millis: number): void {
-    this.#stepAtMillis = this.#deps.clock.monotonicMillis() + millis;
-  }
-
-  #step(): void {
-    const { peers } = this.#deps;
-    this.#seeds.refresh();
-    const reached = this.#reached();
-    this.#introduce(reached);
-    this.#askMembers(reached);
+    const { peers, log } = this.#deps;
+    const own = peers.self.restored as RestoredReport;
+    const seeds = sightings.filter(
+      ({ source, address }) => source === 'named' && this.#seeds.addresses.includes(address),
+    );
+    const reached = reachedServers(sightings, seeds);
+    this.#introduce(reached, own);
+    const unanswered = seeds.flatMap(({ address, dial, problem = 'no answer yet' }) => {
+      return dial === 'accepted' || dial === 'ownKey' ? [] : `${address}: ${problem}`;
+    });
     const step = restoredStep({
       name: peers.self.name,
-      own: this.#own,
+      own,
       expect: this.#plan.expect,
-      unanswered: [...this.#seeds.problems, ...this.#unanswered()],
+      unanswered: [...this.#seeds.problems, ...unanswered],
       servers: [...reached.values()],
     });
-    switch (step.kind) {
-      case 'start':
-        return this.#plan.start();
-      case 'join':
-        return this.#plan.join(
-          step.clusterId,
-          [...reached.keys()].flatMap((peer) => peers.addressesOf(peer)),
-        );
-      case 'report':
-        return this.#report(step.group);
-      default:
-        this.#log(step.waitingFor, step.kind === 'conflict');
-        return this.#stepAfter(stepMillis);
+    if (step.kind === 'start') return this.#plan.start();
+    if (step.kind === 'join') {
+      const addresses = [...reached.keys()].flatMap((peer) => peers.addressesOf(peer));
+      return this.#plan.join(step.clusterId, addresses);
     }
-  }
-
-  /** Why seed addresses have not answered, one line for each address. */
-  #unanswered(): readonly string[] {
-    return this.#seeds.addresses.flatMap((address) => {
-      const result = this.#deps.prober.resultAt(address);
-      if (result === undefined) return `${address}: no answer yet`;
-      return result.kind === 'accepted' || result.kind === 'ownKey' ? [] : result.reason;
-    });
-  }
-
-  /** The servers that have a link to this server, or have answered at a dialled address. */
-  #reached(): ReadonlyMap<PeerId, ReachedServer> {
-    const { peers, transport, prober } = this.#deps;
-    const reached = new Map<PeerId, ReachedServer>();
-    const add = (peer: PeerId, handshake: Handshake | undefined, isSeed: boolean): void => {
-      if (handshake === undefined || reached.get(peer)?.isSeed === true) return;
-      const { name, restored = null } = handshake;
-      const clusterId = handshake.clusterId ?? handshake.formerClusterId ?? null;
-      const knowsName = this.#knowsName.get(peer) ?? null;
-      reached.set(peer, { name, clusterId, knowsName, restored, isSeed });
-    };
-    for (const peer of this.#seen) {
-      if (transport.isLinked(peer)) add(peer, peers.peerHandshake(peer), false);
-      else this.#seen.delete(peer);
-    }
-    for (const { address, peer, handshake } of prober.serversAt(this.addresses(), 'accepted')) {
-      add(peer, handshake, this.#seeds.addresses.includes(address));
-    }
-    return reached;
-  }
-
-  /** Tells each restored server the addresses of the others. All restored servers must reach one
-   * another, even if PEERS names only some. */
-  #introduce(reached: ReadonlyMap<PeerId, ReachedServer>): void {
-    const { peers, send } = this.#deps;
-    const known = [...reached]
-      .filter(([, { clusterId }]) => clusterId === null)
-      .map(([peerId]) => ({ peerId, addresses: peers.addressesOf(peerId) }));
-    peers.keepForNow(known);
-    for (const [peer, { restored }] of reached) {
-      if (restored !== null) send(peer, { type: 'peers', peers: known });
-    }
-    this.#addAddresses(peers.unlinkedAddresses());
-  }
-
-  /** Asks members of a cluster that began with the same backup whether their cluster knows this
-   * server's name. */
-  #askMembers(reached: ReadonlyMap<PeerId, ReachedServer>): void {
-    const { peers, requests } = this.#deps;
-    const query = (ref: number) => ({ type: 'discoveryQuery', ref, seeds: [] }) as const;
-    for (const [peerId, { clusterId, knowsName }] of reached) {
-      if (clusterId === null || knowsName !== null) continue;
-      if (!hasSameBackup(clusterId, this.#own.clusterId)) continue;
-      peers.keepForNow([{ peerId, addresses: peers.addressesOf(peerId) }]);
-      requests.ask(peerId, query, answerMillisMax, (result) => {
-        if (result.type !== 'discoveryReply' || isStartupState(result.answer)) return;
-        this.#knowsName.set(peerId, result.answer !== 'nameFree');
+    if (step.kind === 'report') {
+      return this.#plan.saveGroup(step.group, () => {
+        peers.reportRestored({ ...own, group: step.group });
+        this.#stepAtMillis = 0;
       });
     }
+    this.#stepAtMillis = nowMillis + stepMillis;
+    const { waitingFor } = step;
+    const line = step.kind === 'conflict' ? `an operator, because ${waitingFor}` : waitingFor;
+    if (line === this.waitingFor) return;
+    this.waitingFor = line;
+    this.isEarly = step.kind !== 'conflict';
+    if (this.isEarly) log.info({ waitingFor }, 'restored; looking for other restored servers');
+    else log.error({ reason: waitingFor }, 'the restored cluster cannot start');
   }
 
-  #report(group: readonly string[]): void {
-    this.#plan.saveGroup(group, () => {
-      this.#deps.peers.reportRestored({ ...this.#own, group });
-      this.#stepAfter(0);
-    });
-  }
-
-  #log(waitingFor: string, isConflict: boolean): void {
-    const { log } = this.#deps;
-    const line = isConflict ? `an operator, because ${waitingFor}` : waitingFor;
-    if (line === this.#waitingFor) return;
-    this.#waitingFor = line;
-    this.#hasConflict = isConflict;
-    if (isConflict) log.error({ reason: waitingFor }, 'the restored cluster cannot start');
-    else log.info({ waitingFor }, 'restored; looking for other restored servers');
-  }
-
-  #addAddresses(addresses: readonly string[]): void {
-    for (const address of addresses) {
-      if (this.#discovered.size < addressesMax) this.#discovered.add(address);
+  /** Keeps links to the servers that may have the same backup, and tells each restored server the
+   * addresses of the others. All must reach one another, even if PEERS names only some. */
+  #introduce(reached: ReadonlyMap<PeerId, ReachedServer>, own: RestoredReport): void {
+    const { peers, send } = this.#deps;
+    const located = (which: (clusterId: string | null) => boolean) =>
+      [...reached]
+        .filter(([, { clusterId }]) => which(clusterId))
+        .map(([peerId]) => ({ peerId, addresses: peers.addressesOf(peerId) }));
+    peers.keepForNow(located((id) => id === null || hasSameBackup(id, own.clusterId)));
+    for (const [peer, { restored }] of reached) {
+      if (restored !== null) send(peer, { type: 'peers', peers: located((id) => id === null) });
     }
   }
+}
+
+/** The servers that have a link to this server, or have answered at a dialled address. */
+function reachedServers(sightings: readonly Sighting[], seeds: readonly Sighting[]) {
+  const reached = new Map<PeerId, ReachedServer>();
+  for (const { peer, handshake, isLinked, dial } of sightings) {
+    if (!peer || !handshake || !(isLinked || dial === 'accepted')) continue;
+    const { name, restored = null } = handshake;
+    const clusterId = handshake.clusterId ?? handshake.formerClusterId ?? null;
+    const answered = sightings.find((one) => one.peer === peer && one.cluster?.relation);
+    const knowsName = answered ? answered.cluster?.relation !== 'nameFree' : null;
+    const isSeed = seeds.some((one) => one.peer === peer);
+    reached.set(peer, { name, clusterId, knowsName, restored, isSeed });
+  }
+  return reached;
 }

@@ -17,14 +17,9 @@ import type { Seeds } from '../discovery/seeds.ts';
 import type { OtherClusters } from '../gossip/other-clusters.ts';
 import type { JoinDeps } from '../join/join-deps.ts';
 import { givesUpFor } from './rules/giving-up.ts';
+import type { Intent } from './rules/intent.ts';
 
-/** The start options that decide whether a server may give up its unused cluster. */
-export interface UnusedClusterOptions {
-  /** Whether the server may give up an unused cluster at all. @default false */
-  readonly mayGiveUp?: boolean;
-  /** Whether mDNS is on. Without it, the server looks for no other cluster. @default false */
-  readonly usesMdns?: boolean;
-}
+type UnusedClusterOptions = Pick<Intent, 'mayGiveUp' | 'usesMdns'>;
 
 export interface UnusedClusterDeps extends Omit<JoinDeps, 'send' | 'requests' | 'fatal'> {
   readonly seeds: Pick<Seeds, 'areGiven'>;
@@ -59,7 +54,7 @@ export class UnusedCluster implements Search {
 
   /** Whether this server may still give up its cluster. Its handshakes say so. */
   get mayGiveUp(): boolean {
-    return this.#options.mayGiveUp === true && !this.#deps.seeds.areGiven && !this.#isUsed;
+    return this.#options.mayGiveUp && !this.#deps.seeds.areGiven && !this.#isUsed;
   }
 
   /** Whether the cluster has been used. A member that joined counts as proof, because its state

@@ -69,7 +69,9 @@ export class VoteReport {
     const state = `${votes} ${voters.length}`;
     if (state === this.#logged) return;
     this.#logged = state;
-    const fields = { voters: voters.length, faultTolerance };
+    // A new server with all voters as its PEERS finds one for as long as the cluster works.
+    const peers = voters.flatMap(({ addresses }) => addresses.slice(0, 1));
+    const fields = { voters: voters.length, faultTolerance, toAddServer: `PEERS=${peers}` };
     const failures = faultTolerance === 1 ? '1 failure' : `${faultTolerance} failures`;
     const isReplica = members.some(
       (one) => one.memberId === self.memberId && one.role === 'replica',

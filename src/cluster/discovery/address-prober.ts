@@ -78,6 +78,9 @@ export interface AddressProberDeps {
   readonly ownKeyAt: (address: string) => void;
   /** Called when a dial has ended with a rejected handshake. @default ignored */
   readonly rejectedAt?: (server: ProbedServer) => void;
+  /** Called when a dial has met another program, another secret, or a server in no cluster that
+   * has another cluster name. @default ignored */
+  readonly foreignAt?: (address: string) => void;
 }
 
 /** The state of an address that a search wants dialled. */
@@ -194,13 +197,16 @@ export class AddressProber {
   }
 
   async #dial(address: string, target: Target): Promise<void> {
-    const { clock, ownKeyAt, rejectedAt } = this.#deps;
+    const { clock, ownKeyAt, rejectedAt, foreignAt } = this.#deps;
     target.sinceMillis = clock.monotonicMillis();
     target.isDialling = true;
     target.result = await this.probe(address, this.#timing.dialMillisMax);
     target.isDialling = false;
     if (target.result.kind === 'ownKey' && this.#searches.size > 0) ownKeyAt(address);
     if (target.result.kind === 'rejected' && this.#searches.size > 0) rejectedAt?.(target.result);
+    const isEmpty = target.result.kind === 'rejected' && target.result.handshake.clusterId === null;
+    if ((target.result.kind === 'foreign' || isEmpty) && this.#searches.size > 0)
+      foreignAt?.(address);
     for (const [search, { addresses }] of this.#searches) {
       if (addresses.includes(address)) search.poll?.();
     }

@@ -2,7 +2,7 @@
  * Looks for members that this server has lost, by dialling the addresses where they were last seen
  * and talking to any server that answers. A server that lost its disk has a new key, so the
  * transport, which keeps links by key, never finds it. Such a server looks for its cluster for only
- * about a second before it creates another (cluster-discovery.ts), so the members must find it in
+ * about a second before it creates another (first-start.ts), so the members must find it in
  * that time. Members also dial their PEERS: a host name there may lead to the server's new address.
  *
  * Members also tell a server without a cluster how their cluster relates to that server. To find

@@ -33,6 +33,7 @@ import {
 } from '../../replica/replica.ts';
 import { ChangeNotifier } from '../../replica/watches/change-notifier.ts';
 import { mayRejoin } from '../../state/cluster/may-rejoin.ts';
+import type { Greeting, Neighbour } from '../../transport/messages/greeting.ts';
 import type { ServerRole } from '../../transport/messages/member-record.ts';
 import type {
   Channel,
@@ -49,16 +50,13 @@ import {
   type ClusterFormationOptions,
   type NewMembership,
 } from '../bootstrap/cluster-formation.ts';
-import {
-  UnusedCluster,
-  type UnusedClusterDeps,
-  type UnusedClusterOptions,
-} from '../bootstrap/unused-cluster.ts';
+import { UnusedCluster, type UnusedClusterDeps } from '../bootstrap/unused-cluster.ts';
 import { VoteReport } from '../bootstrap/vote-report.ts';
 import { AddressProber, type ProbedServer } from '../discovery/address-prober.ts';
 import { PeerSearch } from '../discovery/peer-search.ts';
 import { haltIfReplaced, haltIfTold } from '../discovery/replacement.ts';
 import { type SeedSource, Seeds } from '../discovery/seeds.ts';
+import { Strangers } from '../discovery/strangers.ts';
 import { Gossip } from '../gossip/gossip.ts';
 import type { GossipPorts } from '../gossip/gossip-options.ts';
 import { OtherClusters } from '../gossip/other-clusters.ts';
@@ -76,9 +74,7 @@ import { replicaApi } from './replica-api.ts';
 import { backupStatus, clusterStatus } from './status.ts';
 
 /** Settings of a node. */
-export interface ClusterNodeOptions
-  extends Omit<ClusterFormationOptions, 'seeds'>,
-    UnusedClusterOptions {
+export interface ClusterNodeOptions extends Omit<ClusterFormationOptions, 'seeds'> {
   /** The addresses at which to look for the cluster (the setting PEERS), `host:port`. */
   readonly seeds: readonly string[];
   /** Sources of further seed addresses, such as DNS. @default none */
@@ -116,7 +112,7 @@ export interface ClusterNodeOptions
 
 export interface ClusterNodeDeps
   extends Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace'>,
-    Pick<ClusterFormationDeps, 'create' | 'takeClusterName' | 'strangers'>,
+    Pick<ClusterFormationDeps, 'create' | 'startOver' | 'secrets'>,
     Pick<ControlDeps, 'validateNewcomer'>,
     Pick<UnusedClusterDeps, 'gaveUp'> {
   readonly clock: Clock;
@@ -173,6 +169,7 @@ export class ClusterNode {
   readonly api: ReplicaApi;
   readonly roster: Roster;
   readonly messenger: Messenger;
+  readonly strangers: Strangers;
   readonly #options: ClusterNodeOptions;
   readonly #deps: ClusterNodeDeps;
   readonly #space: SpaceWaiter;
@@ -233,12 +230,17 @@ export class ClusterNode {
     const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
     this.seeds = seeds;
     const rejectedAt = (server: ProbedServer): void => haltIfReplaced(this.#replica, server, peers);
-    this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt });
+    // The knock tells a server that has lost its disk and its secret that a cluster misses it.
+    const foreignAt = (address: string): void => {
+      if (this.#replica !== null) void deps.secrets.greet(address, this.greeting);
+    };
+    this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt, foreignAt });
+    this.strangers = new Strangers(deps);
     const asReplica = (): ClusterReplica => this.#replica as ClusterReplica;
     this.#policy = new ActivePolicy(options.policy, () => asReplica().machine.policy());
     const searching = { ...world, gossip, seeds, prober: this.#prober, replica: asReplica };
     this.#search = new PeerSearch(searching);
-    this.#unused = new UnusedCluster(options, { ...searching, gaveUp: deps.gaveUp });
+    this.#unused = new UnusedCluster(options.intent, { ...searching, gaveUp: deps.gaveUp });
     this.#control = this.#makeControl();
     this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
     const { loopDelayMillis } = deps.gossip;
@@ -323,7 +325,7 @@ export class ClusterNode {
 
   /** Becomes the first member of a cluster that this server created alone. */
   found(membership: Membership, opened: OpenedLog): void {
-    this.#formation?.stop();
+    this.#formation?.stop(true);
     this.#bootstrapRunner?.joined(membership.clusterId);
     this.#became({ membership, opened, lastIndex: null });
   }
@@ -347,6 +349,22 @@ export class ClusterNode {
     this.#isStopped = true;
   }
 
+  /** What this server tells anybody about itself. */
+  get greeting(): Greeting {
+    const { name, clusterName: cluster } = this.#peers.self;
+    const asMember = { name, state: 'member', ...this.#deps.secrets.own() } as const;
+    return { ...(this.#formation?.greeting ?? asMember), cluster };
+  }
+
+  /** Handles a greeting that mDNS has brought, or a knock. Other clusters are of no concern. */
+  heard(neighbour: Neighbour): void {
+    const { state, cluster = this.#peers.self.clusterName } = neighbour.greeting;
+    const { clusterName, takesClusterName } = this.#peers.self;
+    if (state === 'member' && cluster !== clusterName && !takesClusterName) return;
+    if (this.#formation === null) this.strangers.heard(neighbour, this.#deps.secrets.own());
+    else this.#formation.heard(neighbour);
+  }
+
   /** Replaces the tags in this server's gossip record. */
   setTags(tags: Tags): void {
     this.#gossip.setTags(tags);
@@ -359,6 +377,7 @@ export class ClusterNode {
       ...this.#deps,
       peers: this.#peers,
       send: (peer, message) => this.#control.send(peer, message),
+      intent: this.#options.intent,
       hasPeers: this.seeds.areGiven,
       discovered: (addresses) => this.#formation?.learnedOf(addresses),
       bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),

@@ -73,7 +73,6 @@ export const rewordings: Readonly<Record<string, string>> = {
   'old backups could not be deleted': 'Old backups could not be deleted.',
   // Joining and creating a cluster
   'looking for a cluster to join': 'This server looks for a cluster to join.',
-  'looking for a cluster failed': 'The search for a cluster has failed.',
   'not in a cluster yet; still looking':
     'This server is not in a cluster yet. It waits for {waitingFor}.',
   'found addresses of peers': 'This server has found addresses of peers. They are {addresses}.',

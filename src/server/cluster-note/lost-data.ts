@@ -8,7 +8,7 @@
  */
 
 import { type Log, silentLog } from '../../base/log.ts';
-import { createInsteadAdvice } from '../../cluster/discovery/cluster-discovery.ts';
+import { createInsteadAdvice } from '../../cluster/bootstrap/rules/first-start-words.ts';
 import { isUnclaimed } from '../data-directory/server-name.ts';
 import type { ServerConfig } from '../settings/config.ts';
 import { hasPeers } from '../settings/seed-sources.ts';

@@ -19,6 +19,7 @@ import {
   type ServerConfig,
 } from '../settings/config.ts';
 import { memoryBudget } from '../settings/memory-budget.ts';
+import { hasPeers } from '../settings/seed-sources.ts';
 import { wantsTraces } from '../traces/trace-settings.ts';
 import { limitHeapGrowth } from './heap-growth.ts';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.ts';
@@ -127,7 +128,10 @@ function reloadable(
 
 function announce(server: StartedServer, config: ServerConfig, log: Log): void {
   const { addresses, peerId } = server;
-  log.info({ addresses, cluster: server.status().cluster, data: config.data, peerId }, 'listening');
+  const { cluster: name, clusterId } = server.status();
+  // A new server that was given no cluster name takes that of its peers.
+  const cluster = clusterId === null && hasPeers(config) ? (config.cluster ?? undefined) : name;
+  log.info({ addresses, cluster, data: config.data, peerId }, 'listening');
   const { keys: secretIds } = server.secret.greeting;
   if (secretIds.length > 0)
     log.info({ secretIds }, 'only servers and clients with the secret can connect');

@@ -1,144 +1,135 @@
 /**
- * Tells the operator what a server needs before it can get into its cluster, and takes the secret
- * that the operator brings: from the file that it names, or from the terminal.
+ * Gets a server that is in no cluster its secret, for one run: from its account, by making one, or
+ * from the operator, who saves a file or answers at the terminal. The first start decides which
+ * (cluster/bootstrap/rules/first-start.ts).
  *
  * Invariant: a secret is neither shown nor logged.
  */
 
 import { existsSync } from 'node:fs';
 import type { Log } from '../../base/log.ts';
-import { createInsteadAdvice } from '../../cluster/discovery/cluster-discovery.ts';
-import { freeSecretFile } from '../../transport/network/kept-secrets.ts';
-import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.ts';
+import { nodeClock } from '../../base/node-clock.ts';
+import type { Step, Wait } from '../../cluster/bootstrap/rules/first-start-io.ts';
+import type { Secrets } from '../../cluster/join/join-deps.ts';
+import type { Greeting, Keys, Neighbour } from '../../transport/messages/greeting.ts';
+import { greetAll } from '../../transport/network/greeting.ts';
+import {
+  freeSecretFile,
+  type KeptSecret,
+  keepSecret,
+  keptSecrets,
+  withKey,
+} from '../../transport/network/kept-secrets.ts';
+import { parseSecret } from '../../transport/network/network-secret.ts';
 import { readSecretFile } from '../../transport/network/secret-file.ts';
+import type { OpenDirectory } from '../data-directory/data-directory.ts';
 import type { Ask } from '../process/terminal.ts';
-import { keysOf, type Verdict } from './neighbours.ts';
-
-/** The most steps that are logged. False announcements could give a new one each time. */
-const loggedMax = 64;
-
-/** A verdict that only the operator can change. */
-export type Need = Extract<Verdict, { kind: 'share' | 'ask' | 'open' | 'choose' }>;
+import { isUndecided, type ServerSecret } from './server-secret.ts';
 
 export interface SecretRequestDeps {
   readonly log: Log;
-  /** Takes a secret from the operator. @throws Error if it is the wrong one */
-  readonly offer: (secret: NetworkSecret) => void;
-  /** Called with the file in which the operator is to save the secret of a new cluster. */
-  readonly awaits: (file: string) => void;
-  /** @default the secret can only arrive as a file */
-  readonly ask?: Ask | undefined;
+  readonly secret: ServerSecret;
+  readonly directory: OpenDirectory;
+  /** The port at which this server listens. */
+  readonly ownPort: () => number;
+  /** Undefined: the secret can only arrive as a file. */
+  readonly ask: Ask | undefined;
 }
 
-/** The request of one server to its operator. */
-export class SecretRequest {
-  /** What the operator must do, in one line; null: nothing. */
-  step: string | null = null;
+/** The requests of one run of a server for its secret. */
+export class SecretRequest implements Secrets {
+  /** The secret with which the next run starts; undefined: the present one. */
+  taken: KeptSecret | undefined;
   readonly #clusterName: string;
   readonly #deps: SecretRequestDeps;
+  /** False if there is no terminal, or its input has ended. */
+  #canAsk: boolean;
   /** The file in which the operator is asked to save the secret; null: nobody was asked yet. */
   #file: string | null = null;
-  /** The open question at the terminal, which `over` withdraws; null: no secret is wanted now. */
-  #asking: { readonly kind: Need['kind']; readonly over: AbortController } | null = null;
-  readonly #logged = new Set<string>();
+  /** The open request, which `over` withdraws; null: no secret is wanted now. */
+  #asking: { wait: Wait; readonly over: AbortController } | null = null;
+  /** The last problem with the file that was logged. */
+  #problem: string | null = null;
 
   constructor(clusterName: string, deps: SecretRequestDeps) {
     this.#clusterName = clusterName;
     this.#deps = deps;
+    this.#canAsk = deps.ask !== undefined;
   }
 
-  /**
-   * Reports what the server needs now, and takes the secret if it was saved meanwhile.
-   * @param mayCreate whether a cluster of its own is a way out
-   * @throws QuorateError if the account cannot keep a secret
-   */
-  make(need: Need, mayCreate: boolean): void {
-    const wantsSecret = need.kind === 'ask' || need.kind === 'share';
-    if (!wantsSecret) this.withdraw();
-    else this.#file ??= freeSecretFile(this.#clusterName);
-    const file = this.#file ?? '';
-    if (need.kind === 'share') this.#deps.awaits(file);
-    this.step = stepFor(need, file) + (mayCreate ? `; ${createInsteadAdvice}` : '');
-    this.#warnOnce(this.step);
-    if (!wantsSecret) return;
-    if (this.#asking?.kind !== need.kind) {
+  own(): Keys {
+    return this.#deps.secret.greeting;
+  }
+
+  keptKeys(): readonly string[] | null {
+    const { secret, directory } = this.#deps;
+    if (!secret.isAutomatic || !isUndecided(directory)) return null;
+    return keptSecrets().kept.flatMap((kept) => kept.secret.ids);
+  }
+
+  async greet(address: string, own: Greeting | null): Promise<Neighbour | null> {
+    const knock = own === null ? undefined : { ...own, port: this.#deps.ownPort() };
+    return (await greetAll([address], nodeClock, knock))[0] ?? null;
+  }
+
+  take(keys: readonly string[] | null): void {
+    const { secret } = this.#deps;
+    this.taken = keys === null ? secret.make(this.#clusterName) : withKey(keptSecrets().kept, keys);
+  }
+
+  file(): string | null {
+    this.#file ??= freeSecretFile(this.#clusterName);
+    return this.#canAsk ? null : this.#file;
+  }
+
+  request(step: Step): boolean {
+    const isWanted = step.kind === 'wait' && ['secret', 'commonSecret'].includes(step.reason);
+    if (!isWanted || this.#asking?.wait.reason !== step.reason) {
       this.#asking?.over.abort();
-      this.#asking = { kind: need.kind, over: new AbortController() };
-      const { ask } = this.#deps;
-      if (ask !== undefined) void this.#ask(ask, instructionFor(need), this.#asking.over.signal);
+      this.#asking = isWanted ? { wait: step, over: new AbortController() } : null;
+      if (isWanted && step.about === undefined) this.#deps.secret.awaits(this.#file ?? '');
+      if (isWanted) void this.#prompt(step, this.#asking?.over.signal as AbortSignal);
+    } else this.#asking.wait = step;
+    const file = this.#file;
+    if (isWanted && file !== null && existsSync(file)) {
+      const problem = this.#offer(() => readSecretFile(file));
+      const fields = { waitingFor: `the right secret in ${file}: ${problem}` };
+      if (problem && problem !== this.#problem)
+        this.#deps.log.warn(fields, 'this server is not let in yet');
+      this.#problem = problem;
     }
-    const problem = existsSync(file) ? this.#offer(() => readSecretFile(file)) : null;
-    if (problem !== null) this.#warnOnce(`the right secret in ${file}: ${problem}`);
-  }
-
-  /** Ends the request, and its question at the terminal. */
-  withdraw(): void {
-    this.step = null;
-    this.#asking?.over.abort();
-    this.#asking = null;
+    return this.taken !== undefined;
   }
 
   /** Asks at the terminal, without echo, until an answer is the secret. */
-  async #ask(ask: Ask, instruction: string, signal: AbortSignal): Promise<void> {
+  async #prompt({ about }: Wait, signal: AbortSignal): Promise<void> {
+    const [where, command] = about
+      ? [`on the machine of ${about.address}`, `show ${about.greeting?.keys[0]}`]
+      : ['once, for all servers. The secret is the last line of its file', 'new'];
     const question = 'Paste the secret here, and press Enter (it is not shown): ';
-    let problem: string | null = instruction;
-    while (!signal.aborted) {
+    let problem: string | null =
+      `\nTo let this server in, run this ${where}:\n\n    npx quorate secret ${command}\n`;
+    const { ask } = this.#deps;
+    while (ask !== undefined && this.#canAsk && !signal.aborted && this.taken === undefined) {
       const before = problem === null ? '' : `${problem}\n`;
       const answer = await ask(before + question, { isHidden: true, signal });
-      if (answer === null) return;
-      problem = answer.trim() === '' ? null : this.#offer(() => answer);
+      if (answer === null && !signal.aborted) this.#canAsk = false;
+      problem = answer?.trim() ? this.#offer(() => answer) : null;
     }
   }
 
-  /** @returns why the text is not the secret; null: it was taken */
+  /** Keeps a secret from the operator. @returns why the text is not the secret; null: it is */
   #offer(read: () => string): string | null {
     try {
-      this.#deps.offer(parseSecret(read()));
+      const secret = parseSecret(read());
+      const about = this.#asking?.wait.about;
+      if (about && !secret.ids.some((id) => about.greeting?.keys.includes(id))) {
+        return `this is not the secret of the server at ${about.address}`;
+      }
+      this.taken = keepSecret(secret, this.#clusterName);
       return null;
     } catch (error) {
       return (error as Error).message;
     }
   }
-
-  #warnOnce(waitingFor: string): void {
-    if (this.#logged.has(waitingFor) || this.#logged.size >= loggedMax) return;
-    this.#logged.add(waitingFor);
-    this.#deps.log.warn({ waitingFor }, 'this server is not let in yet');
-  }
-}
-
-/** The step for a person at the terminal, with the command on a line of its own. */
-function instructionFor(need: Need): string {
-  const [where, command] =
-    need.kind === 'share'
-      ? ['once, for all servers. The secret is the last line of its file', 'new']
-      : [`on the machine of ${need.neighbour.address}`, `show ${keysOf(need.neighbour)[0]}`];
-  return `\nTo let this server in, run this ${where}:\n\n    npx quorate secret ${command}\n`;
-}
-
-/** What a server waits for, and what the operator does about it. */
-function stepFor(need: Need, file: string): string {
-  if (need.kind === 'share') {
-    return (
-      'the other servers. If they run on other machines, all need one secret: run "quorate ' +
-      `secret new" once, and on each machine save that file as ${file}`
-    );
-  }
-  const { address, greeting } = need.neighbour;
-  const server = `the server at ${address}`;
-  if (need.kind === 'ask') {
-    return (
-      `the secret of ${server}: on that machine, run "npx quorate secret show ` +
-      `${greeting.keys[0]}" (if Quorate is installed, without npx), and save the result here as ` +
-      file
-    );
-  }
-  if (need.kind === 'choose') {
-    const example = `--peers ${address} (make: PEERS)`;
-    return `a decision: it may join several clusters; name one, as in ${example}`;
-  }
-  return (
-    `a decision: ${server} has no secret. To join it, listen only on 127.0.0.1 (make: HOST), ` +
-    'or add --open (make: OPEN=1), which lets anyone in'
-  );
 }

@@ -1,7 +1,7 @@
 /**
  * The secret of one server: the one that it was given, the one that its account keeps for its data
  * directory, or a new one. A server that needs a secret, and has none yet, runs with a stand-in
- * that nobody knows, while secret-search.ts looks for the real one.
+ * that nobody knows, while the first start looks for the real one.
  *
  * Invariants: a server that other machines can reach has a secret or a stand-in, unless it has
  * `open`. So does a server whose directory is marked as closed. No cluster starts with a
@@ -15,7 +15,8 @@ import type { Log } from '../../base/log.ts';
 import { nodeClock } from '../../base/node-clock.ts';
 import { newestConfiguration } from '../../storage/log/log-store.ts';
 import { checkLog } from '../../storage/offline/log-check.ts';
-import { type Greeting, greetAll } from '../../transport/network/greeting.ts';
+import type { Keys } from '../../transport/messages/greeting.ts';
+import { greetAll } from '../../transport/network/greeting.ts';
 import {
   freeSecretFile,
   type KeptSecret,
@@ -39,7 +40,6 @@ import {
   removeMark,
   writeMark,
 } from './closed-mark.ts';
-import { keysOf } from './neighbours.ts';
 
 /** Chooses, keeps and records the secret of a server. */
 export class ServerSecret {
@@ -80,7 +80,7 @@ export class ServerSecret {
   }
 
   /** What the server's greeting says about its secret. */
-  get greeting(): Pick<Greeting, 'keys' | 'isOpen'> {
+  get greeting(): Keys {
     const keys = this.#isStandIn ? [] : [...(this.#secret?.ids ?? [])];
     return { keys, isOpen: this.#secret === null };
   }
@@ -119,10 +119,13 @@ export class ServerSecret {
   make(clusterName: string): KeptSecret {
     const kept = keepSecret(newSecret(), clusterName);
     const [id] = kept.secret.ids;
-    const peer = `THIS_HOST:${this.#given.port || 'PORT'}`;
+    const peers = ['THIS_HOST', 'HOST2', 'HOST3'].map(
+      (host) => `${host}:${this.#given.port || 'PORT'}`,
+    );
     const toAddMachine =
-      `run there: make run-server SERVER_ID=NAME PEERS=${peer} (or quorate start with --id, ` +
-      `--listen and --peers); it asks once for what "npx quorate secret show ${id}" prints here`;
+      `run there: make run-server SERVER_ID=NAME PEERS=${peers} (or quorate start with --id, ` +
+      '--listen and --peers), with three machines of the cluster, so that two may be down; it ' +
+      `asks once for what "npx quorate secret show ${id}" prints here`;
     const fields = { file: kept.file, toAddMachine };
     this.#log.info(fields, 'this server has made a secret for its cluster');
     return kept;
@@ -163,8 +166,10 @@ export class ServerSecret {
     // The search would find the secret of the peers too, but only after they have logged that
     // they rejected this server.
     const greeted = this.isAutomatic && kept.length > 0 ? await greetAll(peers, nodeClock) : [];
-    const members = greeted.filter(({ greeting }) => greeting.state === 'member');
-    const ofPeers = withKey(kept, members.flatMap(keysOf));
+    const keys = greeted.flatMap(({ greeting }) =>
+      greeting.state === 'member' ? greeting.keys : [],
+    );
+    const ofPeers = withKey(kept, keys);
     if (ofPeers !== undefined) return this.use(ofPeers);
     if (!this.#isStandIn) return removeMark(data);
     const awaited = mark?.keys.length === 0 ? kept.find(({ file }) => file === mark.file) : null;

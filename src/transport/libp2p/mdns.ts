@@ -23,10 +23,11 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { addressList } from '../../base/encoding/address-list.ts';
 import { formatAddress, parseAddress, portOf } from '../../base/encoding/addresses.ts';
-import type { Log } from '../../base/log.ts';
+import { type Log, silentLog } from '../../base/log.ts';
 import { addressesForRemote } from '../../proto/client/remote-view.ts';
+import { canConnect, type Greeting } from '../messages/greeting.ts';
 import { fromMultiaddr, toMultiaddr } from '../network/addresses.ts';
-import { canConnect, type Greeting, type Greetings, parseGreeting } from '../network/greeting.ts';
+import { type Greetings, greetingText, parseGreeting } from '../network/greeting.ts';
 import type { PeerId } from '../transport.ts';
 import { boundDnsDecoder } from './patches/dns-bounds.ts';
 import { withOwnSockets } from './patches/own-sockets.ts';
@@ -106,6 +107,7 @@ function discoveryService(
   let sender: string | null = null;
   let greeting: Greeting | null = null;
   const timers: Timer[] = [];
+  const log = init.options.needsMdns ? init.log : silentLog;
   service.addEventListener('peer', (event) => {
     // The libp2p node listens to this event too, and would store every announced peer, without a
     // limit.
@@ -113,7 +115,7 @@ function discoveryService(
     seen.saw(event.detail, sender, greeting);
   });
   return Object.assign(service, {
-    beforeStart: () => warnWithoutMulticast(init.log),
+    beforeStart: () => warnWithoutMulticast(log),
     start: () => {
       const started = withOwnSockets(() => start.call(service));
       // @libp2p/mdns tells only its own logger that it has no port.
@@ -121,7 +123,7 @@ function discoveryService(
         const event =
           `mDNS finds nobody: UDP port ${port} is not available; free it, ` +
           'unless PEERS names the other servers';
-        init.log.warn({ code }, event);
+        log.warn({ code }, event);
       });
       // @libp2p/mdns reports a peer without the address of the sender, and without our record.
       // This listener runs just before, for the same packet, and notes both.
@@ -169,7 +171,7 @@ interface Inside {
 function addGreeting(socket: Inside['mdns'], greetings: Greetings): void {
   const { respond } = socket;
   socket.respond = (answers) => {
-    const data = greetingKey + JSON.stringify(greetings.own());
+    const data = greetingKey + greetingText(greetings.own());
     respond([...answers, { ...(answers.at(-1) as DnsRecord), type: 'TXT', data }]);
   };
 }

@@ -23,6 +23,10 @@ const transportDefaults = {
   httpListen: [] as readonly Address[],
   /** Interval between mDNS queries, milliseconds. */
   mdnsIntervalMillis: 10_000,
+  /** Whether a failure of mDNS is a warning. It is none for a server that knows its peers. */
+  needsMdns: true as boolean,
+  /** Whether the server still waits for its secret. It then rejects everybody, which is no news. */
+  lacksSecret: (): boolean => false,
   /** UDP port of mDNS. */
   mdnsPort: 5353,
   /** The size of each peer's send queue, bytes, for the channels that differ from

@@ -40,3 +40,8 @@ export type ClusterRelation = (typeof clusterRelations)[number];
 
 /** What a server without a cluster is doing to get one. */
 export type StartupState = (typeof startupStates)[number];
+
+/** Whether an answer to a discovery query comes from a server that is in no cluster. */
+export function isStartupState(answer: ClusterRelation | StartupState): answer is StartupState {
+  return startupStates.some((state) => state === answer);
+}

@@ -1,15 +1,13 @@
 /**
- * The greeting of a server: what it tells anybody who asks, at its port and by mDNS. From it, a
- * client or a new server learns which of its account's secrets to use, or that it lacks one.
- *
- * Invariant: a greeting proves nothing. It can make its reader wait, or try a secret, and the
- * handshake with that secret decides. It has no key, and nothing of the cluster's data.
+ * Sends and reads greetings (messages/greeting.ts). A server that asks for one may send its own
+ * with the request, which is a knock.
  */
 
 import { createConnection } from 'node:net';
 import * as v from 'valibot';
 import type { Clock } from '../../base/clock.ts';
 import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import { type Greeting, greetingSchema, type Neighbour } from '../messages/greeting.ts';
 import { socketLookup } from './names.ts';
 import { isOnThisHost, plainHost } from './socket-path.ts';
 
@@ -22,39 +20,14 @@ const greetingBytesMax = 240;
 /** How long a server may take to send its greeting, milliseconds. */
 const greetMillisMax = 2000;
 
-const nameSchema = v.pipe(v.string(), v.regex(/^[\w.-]{1,64}$/));
-
-const greetingSchema = v.object({
-  /** The server's name, the setting `id`. */
-  name: nameSchema,
-  /** `searching`: the server may create a cluster alone. `restored`: it may start one from a
-   * backup. `gathering`: it may create one with others. `waiting`: it needs that of others. */
-  state: v.picklist(['searching', 'restored', 'gathering', 'waiting', 'member']),
-  /** The public ids of the keys of the server's secret; empty: it has no secret yet, or is open. */
-  keys: v.array(v.pipe(v.string(), v.regex(/^[0-9a-f]{16}$/))),
-  /** Whether the server runs without a secret. */
-  isOpen: v.boolean(),
-});
-
-/** What a server says about itself to anybody. */
-export type Greeting = v.InferOutput<typeof greetingSchema>;
-
 const knockSchema = v.object({
-  name: nameSchema,
+  ...greetingSchema.entries,
+  /** The port at which the server that knocks listens. */
   port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
 });
 
-/** What a server that waits for a secret sends after its request for a greeting, so that the
- * members can show it. It proves as little as a greeting. */
+/** What a server sends after its request for a greeting. It proves as little as a greeting. */
 export type Knock = v.InferOutput<typeof knockSchema>;
-
-/** A server whose greeting has arrived. */
-export interface Neighbour {
-  /** `host:port` */
-  readonly address: string;
-  readonly greeting: Greeting;
-  readonly isOnThisHost: boolean;
-}
 
 /** The answer to a request for a greeting. Another program, or a server that is closing its port,
  * sends none. */
@@ -67,10 +40,16 @@ export interface Greetings {
   readonly own: () => Greeting;
   /** Resolves once a server that needs a secret has one. */
   readonly hasSecret: Promise<void>;
-  /** Called for each announcement of another server. */
+  /** Called for each announcement of another server, and for each knock. */
   heard(neighbour: Neighbour): void;
-  /** Called for each knock. @param address the host that it came from, with the port that it names */
-  knocked?(name: string, address: string): void;
+}
+
+/** A greeting or a knock as JSON, within the limit of its length. */
+export function greetingText(greeting: Greeting): string {
+  const text = JSON.stringify(greeting);
+  return text.length > greetingBytesMax
+    ? JSON.stringify({ ...greeting, cluster: undefined })
+    : text;
 }
 
 /** Reads a greeting from its JSON; null: it is none. */
@@ -112,7 +91,7 @@ export function greet(address: Address, signal: AbortSignal, accepted = () => {}
     socket.once('connect', () => {
       isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
       accepted();
-      socket.end(greetingRequest + (JSON.stringify(knock) ?? ''));
+      socket.end(greetingRequest + (knock ? greetingText(knock) : ''));
     });
     socket.setEncoding('latin1').on('data', (part: string) => {
       text += part;
@@ -145,9 +124,4 @@ export async function greetAll(addresses: readonly string[], clock: Clock, knock
     return neighbour?.greeting ? [{ ...neighbour, address }] : [];
   });
   return (await Promise.all(answers)).flat();
-}
-
-/** Whether two servers can connect, if their greetings are true. */
-export function canConnect(one: Greeting, other: Greeting): boolean {
-  return one.isOpen ? other.isOpen : one.keys.some((id) => other.keys.includes(id));
 }

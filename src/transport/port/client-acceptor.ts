@@ -18,7 +18,7 @@ import type { Usage } from '../../base/metrics/usage.ts';
 import { batchProtocol } from '../../proto/client/client-path.ts';
 import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.ts';
 import { accountErrors } from '../network/dial-error.ts';
-import { type Greetings, parseKnock } from '../network/greeting.ts';
+import { type Greetings, greetingText, parseKnock } from '../network/greeting.ts';
 import { listenAt } from '../network/listen.ts';
 import { listenError } from '../network/listen-error.ts';
 import type { NetworkSecret } from '../network/network-secret.ts';
@@ -290,9 +290,10 @@ export class ClientAcceptor {
     const knock = greeting && parseKnock(String(socket.read() ?? ''));
     if (knock) {
       const host = plainHost(socket.remoteAddress ?? '');
-      this.#deps.greetings?.knocked?.(knock.name, formatAddress({ host, port: knock.port }));
+      const from = { address: formatAddress({ host, port: knock.port }), hasKnocked: true };
+      this.#deps.greetings?.heard({ ...from, greeting: knock, isOnThisHost: false });
     }
-    socket.resume().end(JSON.stringify(greeting) ?? '', () => socket.destroy());
+    socket.resume().end(greeting ? greetingText(greeting) : '', () => socket.destroy());
   }
 
   /** Whether the server has a secret that a client can have too, and not only a stand-in. Until

@@ -8,6 +8,8 @@
 import { QuorateError } from '../../../src/base/errors.ts';
 import type { Rng } from '../../../src/base/rng.ts';
 import { bulkChannels } from '../../../src/transport/libp2p/transport-options.ts';
+import type { Greeting } from '../../../src/transport/messages/greeting.ts';
+import type { Greetings } from '../../../src/transport/network/greeting.ts';
 import type { Channel } from '../../../src/transport/transport.ts';
 import type { Trace } from '../trace.ts';
 import { Connection, type ConnectionEnd, type Packet, type Party } from './connection.ts';
@@ -47,14 +49,20 @@ export interface Listener extends Party {
   /** Another listener may take over the address. @default false */
   readonly yields?: true;
   accepted(end: ConnectionEnd, purpose: Purpose, from: string): void;
+  /** @default it is no server of this world, and lets anyone connect */
+  readonly greetings?: Greeter | undefined;
 }
+
+/** What a server tells anybody, and where it hears what others tell. */
+export type Greeter = Omit<Greetings, 'hasSecret'>;
 
 /** A server that uses mDNS. */
 export interface Announcer extends Party {
   readonly self: string;
   readonly address: string;
   /** Called when mDNS finds another server. */
-  found(peer: string, address: string): void;
+  found(peer: string, address: string, greeting: Greeting | undefined): void;
+  readonly greetings?: Greeter | undefined;
 }
 
 /** One mDNS datagram in this many is lost, per direction. */
@@ -210,7 +218,12 @@ export class Network {
   #report(from: Announcer, to: Announcer): void {
     if (this.isBlocked(from.host, to.host) || this.#rng.below(datagramsLostEvery) === 0) return;
     const at = this.#scheduler.nowMillis + this.latency();
-    this.#scheduler.at(at, to.process, () => to.found(from.self, from.address));
+    const greeting = from.greetings?.own();
+    this.#scheduler.at(at, to.process, () => to.found(from.self, from.address, greeting));
+  }
+
+  listenerAt(address: string): Listener | undefined {
+    return this.#listeners.get(address);
   }
 
   /** Whether a link has been free since `millis`. */

@@ -8,6 +8,7 @@ import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.t
 import type { Index, Membership } from '../../../src/raft/types.ts';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.ts';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
+import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
 import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
@@ -45,6 +46,8 @@ export interface ServerEvents extends StoreWatcher {
   /** The server has given up its cluster. It ends once its directory has the returned identity, and
    * must then be started again. @param addresses where it has found other clusters */
   gaveUp(addresses: readonly string[]): ServerRun;
+  /** The server has taken a secret, and must be started again with what it has heard. */
+  startsOver?(heard: readonly Neighbour[]): void;
   /** A restarted server sent a handshake before this one had noticed the end of its previous
    * run. */
   secondRun(): void;

@@ -20,7 +20,7 @@ export const clusterName = 'sim';
 
 /** Parameters of a server in a world with joint creation. */
 export interface BootstrapHabits {
-  /** EXPECT of this server; `peers`: it counts its PEERS; null: it only joins. */
+  /** EXPECT of this server; `peers`: it has none, and may sign with its PEERS; null: it only joins. */
   readonly expect: number | 'peers' | null;
   readonly randomHex: () => string;
 }

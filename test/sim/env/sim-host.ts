@@ -27,6 +27,9 @@ import { StoreFile, type StoreWatcher } from './sim-store.ts';
 /** The longest time until the operator notices a second cluster, milliseconds. */
 const apartMillisMax = 2000;
 
+/** How often the operator looks at a server that may wait for a decision, milliseconds. */
+const answerMillis = 2000;
+
 /** An operation fails with EIO, the disk is full, or a bit flips on disk or in memory. */
 type DiskFault = 'fails' | 'full' | 'rots' | 'flips';
 
@@ -166,6 +169,22 @@ export class SimHost {
     this.#disk = disk;
     world.trace.event(`${name} starts`);
     world.scheduler.at(world.scheduler.nowMillis, process, () => server.start());
+    if (this.#looksFirst) this.#answerLater(process);
+  }
+
+  /** The operator gives PEERS to a server that a cluster dials without knowing its name, or whose
+   * only witness has gone. It would wait for ever. */
+  #answerLater(process: SimProcess): void {
+    const { scheduler } = this.#world;
+    scheduler.at(scheduler.nowMillis + answerMillis, null, () => {
+      if (this.process !== process || this.hasPlace) return;
+      const waitingFor = this.server?.replica?.status().self.waitingFor ?? '';
+      if (!/for a member at this address|heard of/.test(waitingFor))
+        return this.#answerLater(process);
+      this.#looksFirst = false;
+      this.#nameAll();
+      this.start();
+    });
   }
 
   /** Kills the process. With `power` the machine loses power, and the disk loses unsynced data. */

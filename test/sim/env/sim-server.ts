@@ -15,6 +15,7 @@ import type {
   BootstrapStore,
 } from '../../../src/cluster/bootstrap/bootstrap-runner.ts';
 import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.ts';
+import { type Intent, intentOf } from '../../../src/cluster/bootstrap/rules/intent.ts';
 import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.ts';
 import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.ts';
 import { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
@@ -40,6 +41,7 @@ import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.t
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.ts';
 import { decodeControl } from '../../../src/transport/messages/control-codec.ts';
+import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
 import type { Channel } from '../../../src/transport/transport.ts';
 import { ApiFront } from '../../support/api/api-front.ts';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.ts';
@@ -55,6 +57,7 @@ import { type BootstrapHabits, bootstrappedAlone, clusterName } from './sim-boot
 import type { SimDisk } from './sim-disk.ts';
 import { SimFronts } from './sim-fronts.ts';
 import type { SimProcess } from './sim-process.ts';
+import { openSecrets, type SimSecrets } from './sim-secrets.ts';
 import { simSigner } from './sim-signer.ts';
 import { incomingPath, scrubOf, snapshotDirectory, withState } from './sim-snapshots.ts';
 import { storePath } from './sim-store.ts';
@@ -88,6 +91,12 @@ export interface ServerPlan {
   readonly leader?: boolean;
   /** Where its last run has found other clusters. @default nowhere */
   readonly foundBefore?: readonly string[];
+  /** The members that its last run has heard of. @default none */
+  readonly heardBefore?: readonly Neighbour[];
+  /** Whether its note says that it was in a cluster. @default false */
+  readonly hasLostData?: boolean;
+  /** @default it is open */
+  readonly secrets?: SimSecrets;
   /** Key and incarnation for a new data directory. */
   readonly identity: ServerRun;
   /** Null: no joint creation in this world. */
@@ -246,7 +255,10 @@ export class SimServer {
   #build(identity: Identity, book: readonly PeerAddresses[], signed: SignedBootstrap | null): void {
     const { name, address, host, seeds, swarm, versions } = this.#plan;
     const { process, network, rng, gossipRng, log } = this.#deps;
-    const transport = new SimTransport(this.#run.peerId, address, {
+    const { secrets = openSecrets() } = this.#plan;
+    const intent = this.#intent(identity, signed);
+    const transport: SimTransport = new SimTransport(this.#run.peerId, address, {
+      greetings: { own: () => node.greeting, heard: (neighbour) => node.heard(neighbour) },
       host,
       process,
       network,
@@ -260,7 +272,7 @@ export class SimServer {
     });
     const clock = process;
     const { incarnation } = identity;
-    const node = new ClusterNode(
+    const node: ClusterNode = new ClusterNode(
       {
         replica: { ...swarm, versions },
         policy: swarm.policy,
@@ -269,10 +281,8 @@ export class SimServer {
         ...this.#plan.place,
         addressBook: book,
         ...this.#bootstrapPlan(signed),
-        createsAlone: this.#plan.looksFirst && signed === null,
-        usesMdns: this.#plan.hasMdns === true,
-        createsWithoutPeers: this.#plan.leader === true,
-        mayGiveUp: this.#plan.leader !== true,
+        intent,
+        heardBefore: this.#plan.heardBefore ?? [],
         foundBefore: this.#plan.foundBefore ?? [],
       },
       {
@@ -286,7 +296,11 @@ export class SimServer {
           rng: new Rng(gossipRng.uint32()),
           loopDelayMillis: this.#deps.loopDelayMillis ?? (() => 0),
         },
-        takeClusterName: () => this.#fail('all simulated clusters have one name'),
+        secrets: Object.assign(secrets, { greet: transport.greet.bind(transport) }),
+        startOver: (_clusterName, heard) => {
+          secrets.useTaken();
+          process.after(0, () => this.#deps.events.startsOver?.(heard));
+        },
         gaveUp: (addresses) => this.#gaveUp(node, addresses),
         otherMembers: (members) => this.#deps.events.otherMembers?.(members),
         create: () => {
@@ -327,8 +341,22 @@ export class SimServer {
         if (opened === null) this.#gaveUp(node, []);
         else go({ membership, opened });
       });
-    } else if (seeds.length > 0 || signed !== null || this.#plan.looksFirst) go(null);
-    else this.#found(transport.self, go);
+    } else if (intent.kind === 'create') this.#found(transport.self, go);
+    else go(null);
+  }
+
+  #intent({ membership }: Identity, signed: SignedBootstrap | null): Intent {
+    const { seeds, bootstrap, looksFirst, leader = false, hasLostData = false } = this.#plan;
+    // With EXPECT=1, a server with PEERS only joins.
+    const expect = bootstrap?.expect ?? 1;
+    return intentOf({
+      directory: membership ? 'member' : signed ? 'signed' : 'empty',
+      peers: seeds.length > 0 ? 'fixed' : 'none',
+      expect: expect === 'peers' ? null : expect,
+      usesMdns: this.#plan.hasMdns === true,
+      hasAnyPort: !looksFirst,
+      ...{ leader, hasLostData, isReplica: false, awaitsRestore: false },
+    });
   }
 
   /** As in start-log.ts. @param done gets null if the cluster is given up */
@@ -381,8 +409,9 @@ export class SimServer {
     peerId: string,
     go: (member: { membership: Membership; opened: OpenedLog }) => void,
   ): void {
-    const { name } = this.#plan;
+    const { name, secrets } = this.#plan;
     const { incarnation } = this.#identity as Identity;
+    secrets?.beforeCreating();
     const { clusterId, base, signed } = bootstrappedAlone({ peerId, incarnation, name });
     const membership = { clusterName, clusterId, memberId: 1, joinIndex: 0 };
     this.#deps.events.signed(this.#run, signed);
@@ -482,11 +511,11 @@ export class SimServer {
   #bootstrapPlan(signed: SignedBootstrap | null): { readonly bootstrap?: BootstrapPlan } {
     const { bootstrap } = this.#plan;
     if (bootstrap === null) return {};
-    const { expect, randomHex } = bootstrap;
+    const { randomHex } = bootstrap;
     const { peerId } = this.#run;
     const store = this.#bootstrapStore();
     const signer = simSigner(peerId);
-    return { bootstrap: { expect, signed, signer, hash: sha256, store, randomHex } };
+    return { bootstrap: { signed, signer, hash: sha256, store, randomHex } };
   }
 
   #bootstrapStore(): BootstrapStore {

@@ -8,6 +8,11 @@ import type { Timer } from '../../../src/base/clock.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.ts';
 import {
+  canConnect,
+  type Greeting,
+  type Neighbour,
+} from '../../../src/transport/messages/greeting.ts';
+import {
   type Channel,
   type GossipSent,
   type Handshake,
@@ -19,7 +24,7 @@ import {
 } from '../../../src/transport/transport.ts';
 import { GossipCount } from '../../support/transport/gossip-count.ts';
 import type { ConnectionEnd, Party } from './connection.ts';
-import type { Announcer, Listener, Network, Protocol, Purpose } from './network.ts';
+import type { Announcer, Greeter, Listener, Network, Protocol, Purpose } from './network.ts';
 import { PeerEnd, type PeerEndOwner } from './peer-end.ts';
 import { SimClientStream } from './sim-client-stream.ts';
 
@@ -31,6 +36,8 @@ const retireMillis = 2000;
 /** Times of the mDNS queries after the start, milliseconds (src/transport/libp2p/mdns.ts). */
 const mdnsMillis: readonly number[] = [0, 250, 500, 750, 1000, 3000];
 const mdnsIntervalMillis = 10_000;
+const changeMillis = 100;
+const greetMillisMax = 2000;
 
 /** Rates of loss, duplication and delay on the consensus channel, in thousandths; queue limits. */
 export interface TransportHabits {
@@ -57,6 +64,8 @@ export interface SimTransportDeps extends Party {
   readonly tellsRun?: boolean;
   /** Whether the server uses mDNS. @default false */
   readonly hasMdns?: boolean;
+  /** @default it has no greeting, and no secret */
+  readonly greetings?: Greeter | undefined;
   /** Called when a handshake comes from another process than the linked one. @default none */
   readonly secondRun?: () => void;
   /** Accepts a client of another protocol. @default no such client connects */
@@ -132,10 +141,55 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
       this.process.after(mdnsIntervalMillis, again);
     };
     this.process.after(mdnsIntervalMillis, again);
+    this.#announceChanges(this.greetings?.own().state ?? 'member');
   }
 
-  found(peer: PeerId, address: string): void {
-    this.handlers?.discovered(peer, [address]);
+  #announceChanges(before: Greeting['state']): void {
+    if (before === 'member') return;
+    this.process.after(changeMillis, () => {
+      const state = this.greetings?.own().state ?? before;
+      if (state !== before) this.network.announce(this);
+      this.#announceChanges(state);
+    });
+  }
+
+  get greetings(): Greeter | undefined {
+    return this.#deps.greetings;
+  }
+
+  found(peer: PeerId, address: string, greeting: Greeting | undefined): void {
+    if (this.handlers === null) return;
+    if (greeting !== undefined) this.greetings?.heard({ address, greeting, isOnThisHost: false });
+    if (this.#hasSecretOf(greeting)) this.handlers.discovered(peer, [address]);
+  }
+
+  /** Asks the server at an address for its greeting. @param knock what to tell it */
+  greet(address: string, knock: Greeting | null): Promise<Neighbour | null> {
+    return new Promise((resolve) => {
+      this.network.dial(this, address, 'peer', greetMillisMax, (made) => {
+        if (made !== null) this.network.close(made, 'it has greeted');
+        const far = made === null ? undefined : this.network.listenerAt(address);
+        const greeting = far?.greetings?.own();
+        if (far === undefined || greeting === undefined) return resolve(null);
+        if (knock !== null) {
+          const from = { address: this.#address, isOnThisHost: false, hasKnocked: true };
+          far.process.after(0, () => far.greetings?.heard({ ...from, greeting: knock }));
+        }
+        resolve({ address, greeting, isOnThisHost: far === this });
+      });
+    });
+  }
+
+  #hasSecretOf(other: Greeting | undefined): boolean {
+    const own = this.greetings?.own();
+    return own === undefined || other === undefined || canConnect(own, other);
+  }
+
+  /** Closes a new connection if its server has another secret. */
+  #isRefused(made: ConnectionEnd, address: string): boolean {
+    if (this.#hasSecretOf(this.network.listenerAt(address)?.greetings?.own())) return false;
+    this.network.close(made, 'the secrets differ');
+    return true;
   }
 
   get address(): string {
@@ -195,6 +249,9 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
       signal.addEventListener('abort', () => fail(`${address}: no answer in time`));
       this.network.dial(this, address, 'peer', dialMillisMax, (made, reason) => {
         if (made === null) return fail(reason);
+        if (this.#isRefused(made, address)) {
+          return reject(new QuorateError('WRONG_CLUSTER', `${address}: the secrets differ`));
+        }
         const end = this.#newEnd(made, true, address);
         this.#probes.set(end, { resolve, reject });
         end.shakeHands();
@@ -364,7 +421,7 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     kept.dialling = true;
     this.network.dial(this, address, 'peer', dialMillisMax, (made) => {
       kept.dialling = false;
-      if (made === null) this.#redialLater(peer);
+      if (made === null || this.#isRefused(made, address)) this.#redialLater(peer);
       else this.#newEnd(made, true, address).shakeHands(peer);
     });
   }

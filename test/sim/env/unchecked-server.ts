@@ -9,6 +9,7 @@ import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts
 import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.ts';
 import type { ReplicaApi } from '../../../src/replica/api.ts';
 import { machineVersions } from '../../../src/state/versions.ts';
+import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import { demand } from '../checkers/violation.ts';
 import { calmSwarm } from '../scenarios/many-servers.ts';
@@ -19,6 +20,7 @@ import { Scheduler } from './scheduler.ts';
 import type { ServerEvents } from './server-events.ts';
 import { SimDisk } from './sim-disk.ts';
 import { SimProcess } from './sim-process.ts';
+import { Home, openSecrets, SimSecrets } from './sim-secrets.ts';
 import { SimServer } from './sim-server.ts';
 
 const swarm = calmSwarm(3);
@@ -32,6 +34,10 @@ export interface ServerCommand {
   readonly hasMdns: boolean;
   /** LEADER. @default false */
   readonly leader?: boolean;
+  /** EXPECT. @default none */
+  readonly expect?: number;
+  /** `found`: it is given no secret, as by default. Otherwise its key. @default it is open */
+  readonly secret?: string;
   /** Called before the server creates a cluster. @default nothing is checked */
   readonly creates?: (server: UncheckedServer) => void;
 }
@@ -80,8 +86,9 @@ export class UncheckedServer {
   givenUp = 0;
   /** The bootstrap records that it has signed, alone or with others, oldest first. */
   readonly records: BootstrapRecord[] = [];
-  /** The note in its home, which outlasts its disk: the addresses of the other members. */
-  note: readonly string[] = [];
+  home = new Home();
+  secrets = openSecrets();
+  #heardBefore: readonly Neighbour[] = [];
   #foundBefore: readonly string[] = [];
   readonly #local: LocalNetwork;
   readonly #host: number;
@@ -118,24 +125,36 @@ export class UncheckedServer {
   start(): void {
     if (this.isUp) return;
     const { scheduler, network, rng, trace } = this.#local;
-    const { name, address, hasMdns, leader = false } = this.command;
-    // As in lost-data.ts and server.ts.
-    const hasLostData = this.#hasLostDisk && this.note.length > 0 && !leader;
-    const seeds = hasLostData && this.command.seeds.length === 0 ? this.note : this.command.seeds;
-    const expect = seeds.length > 0 && !leader && !hasLostData ? 'peers' : null;
+    const {
+      name,
+      address,
+      hasMdns,
+      leader = false,
+      expect = 'peers',
+      secret = null,
+    } = this.command;
+    const { note } = this.home;
+    // As in lost-data.ts.
+    const hasLostData = this.#hasLostDisk && note.length > 0 && !leader && expect === 'peers';
+    const seeds = hasLostData && this.command.seeds.length === 0 ? note : this.command.seeds;
     const randomHex = () => [1, 2].map(() => rng.uint32().toString(16).padStart(8, '0')).join('');
     // As in data-directory.ts: each start without a saved identity creates a new one.
     const identity = this.#newIdentity();
     const foundBefore = this.#foundBefore;
     this.#foundBefore = [];
+    const heardBefore = this.#heardBefore;
+    this.#heardBefore = [];
+    const secrets = new SimSecrets(secret === 'found' ? this.home : null, secret, randomHex);
+    this.secrets = secrets;
     const process = new SimProcess(address, this.#local.nextProcess(), scheduler);
     const disk = new SimDisk(this.#contents, { ...swarm.disk }, process, rng);
     trace.event(`${address} (${name}) starts`);
     const server = new SimServer(
       {
         ...{ name, address, seeds, hasMdns, leader, identity, foundBefore, swarm },
+        ...{ heardBefore, hasLostData, secrets },
         host: this.#host,
-        looksFirst: seeds.length === 0 && !leader,
+        looksFirst: true,
         bootstrap: { expect, randomHex },
         versions: machineVersions,
         isOld: false,
@@ -186,6 +205,12 @@ export class UncheckedServer {
     this.#hasLostDisk = true;
   }
 
+  /** Replaces the machine: its disk and its home are new. */
+  replace(): void {
+    this.loseDisk();
+    this.home = new Home();
+  }
+
   #events(process: SimProcess): ServerEvents {
     const nothing = (): void => {};
     return {
@@ -213,7 +238,12 @@ export class UncheckedServer {
       },
       otherMembers: (others) => {
         const addresses = others.flatMap((other) => other.addresses);
-        if (addresses.length > 0 || others.length === 0) this.note = addresses;
+        if (addresses.length > 0 || others.length === 0) this.home.note = addresses;
+      },
+      startsOver: (heard) => {
+        this.kill();
+        this.#heardBefore = heard;
+        this.start();
       },
       secondRun: nothing,
       removed: () => demand(false, () => `${this.address} was removed`),

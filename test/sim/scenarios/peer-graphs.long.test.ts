@@ -4,7 +4,7 @@
  *
  * What must hold: a server whose PEERS name another never acknowledges a write in a cluster that it
  * created alone, unless that cluster was used already or it has LEADER. No acknowledged write is
- * given up. Servers create a cluster together only if all make the same set with their PEERS.
+ * given up. Servers create a cluster together only with all that their PEERS lead to.
  *
  *   SEEDS=500 node test/sim/scenarios/peer-graphs.long.test.ts
  */
@@ -78,8 +78,13 @@ function graphOf({ rng }: LocalNetwork, servers: Servers): readonly Servers[] {
 }
 
 function demandSameSets(servers: Servers): void {
-  for (const { address, command, records } of servers) {
-    const named = servers.filter((one) => [address, ...command.seeds].includes(one.address));
+  for (const { address, records } of servers) {
+    const led = new Set([address]);
+    for (const at of led) {
+      const seeds = servers.find((one) => one.address === at)?.command.seeds ?? [];
+      for (const seed of seeds) led.add(seed);
+    }
+    const named = servers.filter((one) => led.has(one.address));
     const set = named.map((one) => one.command.name).sort();
     for (const { bootstrapMembers } of records.filter((one) => one.bootstrapMembers.length > 1)) {
       reached.together += 1;
@@ -172,20 +177,35 @@ simulate('servers with the same PEERS wait for the one that has the data', seeds
   for (const { replica } of servers) assert.ok(replica?.state?.leases.state(7));
 });
 
-simulate('servers whose PEERS form a ring wait, until one has LEADER', 2, (local) => {
-  const servers = apart(local, names.slice(0, 4));
-  for (const [at, server] of servers.entries()) restart(server, [servers.at(at - 1) ?? server]);
-  local.pass(15_000);
-  for (const { status } of servers) {
-    assert.match(String(status?.self.waitingFor), /are empty and wait.*LEADER=1/);
+simulate('empty servers whose PEERS form a ring create one cluster', seeds, (local) => {
+  const servers = apart(local, names.slice(0, local.rng.between(3, 5)));
+  for (const [at, server] of servers.entries()) {
+    server.kill();
+    local.soon(4000, () => restart(server, [servers.at(at - 1) ?? server]));
   }
-  const [first] = servers as [UncheckedServer];
-  first.kill();
-  first.command = { ...first.command, leader: true };
-  first.start();
   local.pass(20_000);
   assert.is(clusterCount(servers), 1);
+  demandSameSets(servers);
 });
+
+simulate(
+  'a ring waits for a server that one of it names, and joins its cluster',
+  seeds,
+  (local) => {
+    const [owner, ...ring] = apart(local, names) as [UncheckedServer, ...UncheckedServer[]];
+    write(owner, 7);
+    local.pass(500);
+    owner.kill();
+    for (const [at, server] of ring.entries()) {
+      restart(server, [ring.at(at - 1) ?? server, ...(at === 0 ? [owner] : [])]);
+    }
+    local.pass(15_000);
+    assert.match(String(ring[2]?.status?.self.waitingFor), /are empty and wait.*LEADER=1/);
+    owner.start();
+    local.pass(20_000);
+    assert.is(clusterCount([owner, ...ring]), 1);
+  },
+);
 
 /** Five servers in one cluster, of which the first two name only each other. */
 function grownFromPair(local: LocalNetwork): Servers {
@@ -203,8 +223,7 @@ function grownFromPair(local: LocalNetwork): Servers {
 simulate('a pair that lost its disks and notes rejoins the cluster that dials it', 3, (local) => {
   const servers = grownFromPair(local);
   for (const server of servers.slice(0, 2)) {
-    server.loseDisk();
-    server.note = [];
+    server.replace();
     local.soon(500, () => server.start());
   }
   local.pass(30_000);

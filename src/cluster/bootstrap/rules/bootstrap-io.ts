@@ -88,7 +88,7 @@ export type BootstrapInput =
   /** This server has joined a cluster, and its membership is on disk. */
   | { readonly type: 'joined'; readonly clusterId: string }
   /** The expected number of bootstrap members has changed. It follows the number of DNS SRV records
-   * if EXPECT is `srv`. Without EXPECT, the members are this server and those in `named`. */
+   * if EXPECT is `srv`. Without EXPECT, the members are all that `named` leads to. */
   | {
       readonly type: 'counted';
       readonly expect: number | null;

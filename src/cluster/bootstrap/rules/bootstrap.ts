@@ -1,6 +1,6 @@
 /**
- * Creates a cluster from n servers without data (EXPECT, or the same PEERS). The servers sign one
- * bootstrap record together, and with all n signatures the record founds the cluster. A state
+ * Creates a cluster from n servers without data (EXPECT, or PEERS of one another). The servers sign
+ * one bootstrap record together, and with all n signatures the record founds the cluster. A state
  * machine: events in, effects out; each event comes with the time.
  *
  *   looking ─► signing ─► signed ─► certifying ─► over (founded a cluster, or joined one)
@@ -47,7 +47,7 @@ import {
   validateRecord,
 } from './bootstrap-record.ts';
 import { bootstrapWait } from './bootstrap-wait.ts';
-import { isSetOf, makeSameSet, type Naming } from './named-peers.ts';
+import { type Naming, namedSet, shareAnAddress } from './named-peers.ts';
 
 /** The cryptographic functions of a bootstrap. Both are synchronous and have no side effects. */
 export interface BootstrapDeps {
@@ -120,6 +120,17 @@ export class Bootstrap {
     return this.#held?.record.bootstrapMembers ?? [];
   }
 
+  /** Without EXPECT: this server, first, and those that its PEERS name, directly or not. */
+  get named(): readonly string[] {
+    const namedBy = (peerId: string) => this.#sightings.get(peerId)?.named?.peers;
+    return this.#naming === null ? [] : namedSet(this.#naming, namedBy);
+  }
+
+  /** How many servers create the cluster; null: this server signs no new record. */
+  get #expect(): number | null {
+    return this.#naming === null ? this.#options.expect : this.named.length;
+  }
+
   /** Whether the bootstrap is over, because this server is a member of a cluster. Once true, it
    * stays true. */
   get isClosed(): boolean {
@@ -128,7 +139,7 @@ export class Bootstrap {
 
   /** Describes in one line what the bootstrap waits for. */
   waitingFor(): string {
-    const { expect, version } = this.#options;
+    const [expect, { version }] = [this.#expect, this.#options];
     const old = this.#now - silentMillis;
     const silent = new Set([...this.#seenSince].flatMap(([id, at]) => (at <= old ? [id] : [])));
     const known = { seen: this.#seen, sightings: this.#sightings, foreign: this.#foreign };
@@ -235,13 +246,13 @@ export class Bootstrap {
    * @param signatures the record's signatures that were verified
    */
   #whyNot(record: BootstrapRecord, signatures: SignedBootstrap['signatures']): string | null {
-    const { clusterName, expect } = this.#options;
+    const [expect, { clusterName }] = [this.#expect, this.#options];
     const { bootstrapMembers } = record;
     const { name } = this.#self;
     if (record.clusterName !== clusterName) return `${name} is for cluster "${clusterName}"`;
     if (expect === null) return `${name} was started without EXPECT`;
     const peerIds = bootstrapMembers.map(({ peerId }) => peerId);
-    if (this.#naming !== null && !isSetOf(this.#naming, peerIds)) return `${name} has other PEERS`;
+    if (!this.named.every((peerId) => peerIds.includes(peerId))) return `${name} has other PEERS`;
     if (expect !== bootstrapMembers.length) return `${name} was started with EXPECT=${expect}`;
     if (signatures[0]?.peerId !== bootstrapMembers[0]?.peerId)
       return 'the server that proposed it has not signed it';
@@ -302,7 +313,7 @@ export class Bootstrap {
   }
 
   #maybePropose(): void {
-    const { expect, clusterName, marginMillis } = this.#options;
+    const [expect, { clusterName, marginMillis }] = [this.#expect, this.#options];
     const sightings = [...this.#sightings.values()];
     // A peer that has signed a record may soon be in a cluster, so this server proposes no rival.
     const isFree = sightings.every(({ sawCluster, isSigned }) => !sawCluster && !isSigned);
@@ -330,10 +341,12 @@ export class Bootstrap {
     return [{ ...this.#self, sees: new Set(this.#empty().map(keyOf)) }, ...others];
   }
 
-  /** Whether both servers have EXPECT, or both make the same set with their PEERS. */
+  /** Whether both servers have EXPECT, or this server's PEERS lead to the other. With equal
+   * counts, both then make the same set. */
   #agreesWith(peerId: string, { named }: Sighting): boolean {
     if (this.#naming === null) return named === undefined;
-    return named !== undefined && makeSameSet(this.#naming, { peerId, named: named.peers });
+    if (named === undefined || shareAnAddress(this.#naming.named, named.peers)) return false;
+    return this.named.includes(peerId);
   }
 
   #empty(): readonly SeenServer[] {
@@ -362,7 +375,7 @@ export class Bootstrap {
   // ---- messages ----
 
   #sighting(): Sighting | null {
-    const { expect } = this.#options;
+    const expect = this.#expect;
     if (expect === null) return null;
     const sees = this.#empty()
       .map(({ peerId, incarnation }) => ({ peerId, incarnation }))

@@ -1,6 +1,6 @@
 /**
- * Decides whether servers without EXPECT may create a cluster together. They may if each of them,
- * with the servers at its PEERS, makes the same set (docs/adr/0007).
+ * Decides whether servers without EXPECT may create a cluster together. They may if the PEERS of
+ * each lead, directly or not, to all of them and to no other server (docs/adr/0007).
  *
  * Invariant: no server of such a set names a server outside it. So none of them was told of a
  * cluster that the others do not see.
@@ -14,22 +14,30 @@ export interface Naming {
   readonly named: readonly PeerAddresses[];
 }
 
-/** Whether these peer ids are exactly the server and those that it names. */
-export function isSetOf({ peerId, named }: Naming, peerIds: readonly string[]): boolean {
-  const set = new Set([peerId, ...named.map((each) => each.peerId)]);
-  return set.size === peerIds.length && peerIds.every((each) => set.has(each));
+/**
+ * The server itself, first, and all that it names, directly or not.
+ * @param namedBy whom another server names; undefined: it has not said so
+ */
+export function namedSet(
+  self: Naming,
+  namedBy: (peerId: string) => Naming['named'] | undefined,
+): readonly string[] {
+  const set = new Set([self.peerId]);
+  for (const peerId of set) {
+    const named = peerId === self.peerId ? self.named : namedBy(peerId);
+    for (const each of named ?? []) set.add(each.peerId);
+  }
+  return [...set];
 }
 
 /**
- * Whether two servers make the same set. An address that leads them to different servers is a load
- * balancer, or a name with several DNS records. It hides further servers, which could make a second
- * set, so the two do not agree.
+ * Whether an address leads two servers to different servers. Such an address is a load balancer, or
+ * a name with several DNS records. It hides further servers, which could make a second set.
  */
-export function makeSameSet(one: Naming, other: Naming): boolean {
-  const isShared = one.named.some(({ peerId, addresses }) =>
-    other.named.some(
+export function shareAnAddress(one: Naming['named'], other: Naming['named']): boolean {
+  return one.some(({ peerId, addresses }) =>
+    other.some(
       (theirs) => theirs.peerId !== peerId && theirs.addresses.some((at) => addresses.includes(at)),
     ),
   );
-  return !isShared && isSetOf(one, [other.peerId, ...other.named.map(({ peerId }) => peerId)]);
 }

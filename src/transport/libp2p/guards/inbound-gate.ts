@@ -80,6 +80,7 @@ export class InboundGate {
   /** Records, for the next log message, that a server or a client was rejected because it does not
    * have the secret. */
   unknownPeer(remote: string, reason: string): void {
+    if (this.#options.lacksSecret()) return;
     this.#unknownPeers += 1;
     this.#unknownPeer = { remote, reason };
   }

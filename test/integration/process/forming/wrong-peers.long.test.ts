@@ -12,7 +12,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freePort } from '../../../support/process/free-port.ts';
 import {
-  type LogLine,
   recordsAt,
   type ServerProcess,
   Servers,
@@ -82,7 +81,7 @@ test('a peer of another cluster is told so on both sides, and neither is changed
   }
 });
 
-test('servers that name each other in a ring wait, until --leader says who creates', async () => {
+test('servers that name each other in a ring create a cluster, once all are there', async () => {
   const servers = new Servers(quick);
   try {
     const one = await servers.place('server1');
@@ -93,16 +92,12 @@ test('servers that name each other in a ring wait, until --leader says who creat
     assert.not.match(String(alone['waitingFor']), /--leader/, 'its peer may have a cluster');
     await two.start({ peers: [one.address], flags: quick });
     await three.start({ peers: [two.address], flags: quick });
-    const advice = /server\d has not joined a cluster yet.*are empty and wait.*LEADER=1/;
-    const isReported = (line: LogLine): boolean => advice.test(String(line['waitingFor']));
-    for (const server of [one, two, three]) await server.says(asking, { where: isReported });
-    await one.kill();
-    await servers.start(one, { flags: ['--leader'] });
-    await one.says('no peer has answered from a cluster; creating one, as --leader asks');
-    await one.says('created a new, empty cluster');
-    await two.says('joined the cluster');
     const status = await servers.until('all', ({ members }) => members.length === 3);
-    assert.is(status.leader?.name, 'server1');
+    const { bootstrapMembers } = await one.says('created a new, empty cluster');
+    assert.equal(
+      bootstrapMembers,
+      status.members.map(({ name }) => name),
+    );
   } finally {
     await servers.stopAll();
   }

@@ -31,6 +31,7 @@ import type { Transport } from '../../../../src/transport/transport.ts';
 import { FaultlessNetwork } from '../../../sim/env/faultless-network.ts';
 import { ListedSource } from '../../../support/replica/listed-source.ts';
 import { EventLog } from '../../../support/storage/wal-fixture.ts';
+import { intentWith, secrets } from '../discovery/starts.ts';
 import { hash } from './bootstrap-judge.ts';
 import { falseSigner } from './bootstrap-world.ts';
 
@@ -93,7 +94,6 @@ class Host {
     const send = (peer: string, message: ControlMessage): boolean =>
       transport.send(peer, 'control', [encodeControl(message)]);
     const bootstrap = {
-      expect: this.expect,
       signed: this.signed,
       signer: falseSigner(this.peerId),
       hash,
@@ -103,8 +103,10 @@ class Host {
     const fatal = (reason: string): void => assert.unreachable(reason);
     const seeds = new Seeds(this.seeds, { sources: this.sources, clock, log });
     const parts = { transport, peers, clock, log, send, fatal };
+    const intent = intentWith({ peers: 'changing', expect: this.expect });
     const bootstrapRunner = new BootstrapRunner(bootstrap, this.place?.clusterId ?? null, {
       ...parts,
+      intent,
       hasPeers: seeds.areGiven,
       discovered: (addresses) => this.formation?.learnedOf(addresses),
       bootstrapped: (cluster) => this.formation?.bootstrapped(cluster),
@@ -115,7 +117,7 @@ class Host {
       peers.becameMember(place.clusterId, place.memberId);
     };
     this.formation = new ClusterFormation(
-      { seeds, createsAlone: false, usesMdns: false },
+      { seeds, intent },
       {
         ...parts,
         bootstrapRunner,
@@ -123,7 +125,8 @@ class Host {
         directory: this.#directory(),
         prober: new AddressProber({ ...parts, ownKeyAt: () => {} }),
         create: () => assert.unreachable('it creates a cluster alone'),
-        takeClusterName: () => assert.unreachable('it takes another name'),
+        secrets,
+        startOver: () => assert.unreachable('it takes another name'),
         became: ({ membership: place }) => became(place),
       },
     );

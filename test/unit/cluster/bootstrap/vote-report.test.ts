@@ -20,9 +20,10 @@ test('a server says that it does not vote, and later what its cluster tolerates'
   const logged = (members: string, faultTolerance: number, joint = false): readonly string[] => {
     const statuses = [...members].map((letter, at) => {
       const role = { l: 'learner', r: 'replica' }[letter] ?? 'voter';
-      return { memberId: at + 1, role, health: letter === '?' ? 'unknown' : 'alive' };
+      const health = letter === '?' ? 'unknown' : 'alive';
+      return { memberId: at + 1, role, health, addresses: [`s${at}:1`] };
     });
-    votes = { members: statuses as MemberStatus[], joint, faultTolerance };
+    votes = { members: statuses as unknown as MemberStatus[], joint, faultTolerance };
     report.configured();
     report.ticked(isCurrent, 5);
     report.ticked(isCurrent, 5);
@@ -53,7 +54,8 @@ function standbyReasons(votersWanted: number, ...seconds: readonly string[]): re
   const status = () => {
     const members = [...(seconds[Math.floor(now / 1000)] ?? '')].map((letter, at) => {
       const role = { l: 'learner', s: 'standby' }[letter] ?? 'voter';
-      return { memberId: at + 1, role, health: 'alive' } as MemberStatus;
+      const addresses: readonly string[] = [];
+      return { memberId: at + 1, role, health: 'alive', addresses } as MemberStatus;
     });
     return { members, joint: false, faultTolerance: 0, self: { memberId: 1 } };
   };

@@ -19,6 +19,7 @@ import { PeerSearch, type PeerSearchDeps } from '../../../../src/cluster/discove
 import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { ListedSource } from '../../../support/replica/listed-source.ts';
+import { intentWith, secrets } from './starts.ts';
 
 const nothing = (): void => {};
 const away = new Error('away');
@@ -54,8 +55,14 @@ class Stage {
     const keep = (peer: string): number => this.kept.push(peer);
     const self = { name: 's1', restored: { clusterId: 'c', index: 1, group: ['s1'] } };
     const deps = {
-      ...{ clock: this.clock, log: this.log, seeds: this.seeds, bootstrapRunner: null },
-      transport: { probe, keep, addresses: () => [] },
+      ...{ clock: this.clock, log: this.log, seeds: this.seeds, bootstrapRunner: null, secrets },
+      transport: {
+        probe,
+        keep,
+        addresses: () => [],
+        isLinked: () => false,
+        resolve: async () => [],
+      },
       peers: { self, keepForNow: nothing, unlinkedAddresses: () => [], lost: () => [] },
       others: { takeDials: () => [] },
       replica: () => ({ core: { leader: this.leader, status: () => ({ role: 'follower' }) } }),
@@ -67,7 +74,7 @@ class Stage {
   }
 
   formation(more: Partial<ClusterFormationOptions> = {}): ClusterFormation {
-    const options = { seeds: this.seeds, usesMdns: this.source.answer === away, ...more };
+    const options = { seeds: this.seeds, intent: intentWith({ peers: 'changing' }), ...more };
     const formation = new ClusterFormation(options, this.#deps as unknown as ClusterFormationDeps);
     formation.start();
     return formation;
@@ -85,6 +92,8 @@ class Stage {
     }
   }
 }
+
+const leading = intentWith({ peers: 'changing', leader: true });
 
 test('a source is asked only during a search, and less and less often', async () => {
   const stage = new Stage(['a:1']);
@@ -138,7 +147,7 @@ for (const [what, answer] of [
 ] as const) {
   test(`no cluster may be created while a source ${what}`, async () => {
     const stage = new Stage(answer, ['a:1']);
-    stage.formation({ createsWithoutPeers: true });
+    stage.formation({ intent: leading });
     await stage.clock.elapse(60_000);
     assert.is(stage.createsAfter, null);
     stage.source.answer = ['b:1'];
@@ -149,7 +158,7 @@ for (const [what, answer] of [
 
 test('with --leader it says what it waits for, and creates a cluster after 3 s', async () => {
   const stage = new Stage(['a:1']);
-  const formation = stage.formation({ createsWithoutPeers: true });
+  const formation = stage.formation({ intent: leading });
   await stage.clock.elapse(2900);
   assert.is(stage.createsAfter, null);
   assert.match(String(formation.waitingFor()), /a:1: silent.* 3 s after its start, it creates one/);
@@ -184,6 +193,7 @@ test('a restored server waits for its source, and then for the servers in it', a
     isStarted = true;
   };
   const formation = stage.formation({
+    intent: intentWith({ directory: 'restored' }),
     restored: { expect: null, start, saveGroup: nothing, join: nothing },
   });
   await stage.clock.elapse(5000);

@@ -8,11 +8,12 @@ import * as assert from 'uvu/assert';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
-  WaitingMessage,
 } from '../../../../src/cluster/bootstrap/cluster-formation.ts';
+import { WaitingMessage } from '../../../../src/cluster/bootstrap/waiting-message.ts';
 import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
+import { intentWith, secrets } from '../discovery/starts.ts';
 
 // [seconds, the parts, said?], told one after the other
 const rows: readonly (readonly [string, readonly (readonly [number, string, boolean])[]])[] = [
@@ -101,12 +102,16 @@ test('a newcomer whose address answers now this, now that, says so every ten sec
   };
   const deps = {
     clock,
+    secrets,
     log: { warn: () => void said.push(clock.monotonicMillis()), info: () => {} },
     transport: { probe, resolve: async () => [], addresses: () => [] },
     peers: { self: { clusterId: null } },
   } as unknown as ClusterFormationDeps;
   const prober = new AddressProber({ ...deps, ownKeyAt: () => {} });
-  const joiningServer = new ClusterFormation({ seeds: new Seeds(['a:1']) }, { ...deps, prober });
+  const joiningServer = new ClusterFormation(
+    { seeds: new Seeds(['a:1']), intent: intentWith({ peers: 'changing' }) },
+    { ...deps, prober },
+  );
   joiningServer.start();
   for (let i = 0; i < 600; i++) {
     await new Promise((resolve) => setImmediate(resolve));

@@ -21,7 +21,7 @@ import {
 } from '../../../../src/transport/libp2p/mdns.ts';
 import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.ts';
 import { completeOptions } from '../../../../src/transport/libp2p/transport-options.ts';
-import type { Greeting } from '../../../../src/transport/network/greeting.ts';
+import type { Greeting } from '../../../../src/transport/messages/greeting.ts';
 import type { Transport } from '../../../../src/transport/transport.ts';
 import { testWith } from '../../../requirements.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';

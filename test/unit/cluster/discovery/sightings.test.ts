@@ -24,6 +24,7 @@ import type {
 import type { Transport } from '../../../../src/transport/transport.ts';
 import { FaultlessNetwork } from '../../../sim/env/faultless-network.ts';
 import { EventLog } from '../../../support/storage/wal-fixture.ts';
+import { intentWith, secrets } from './starts.ts';
 import { deaf, handshake } from './strangers.ts';
 
 /** A network with one server that looks, at `s1:1`. */
@@ -47,10 +48,11 @@ class Stage {
       transport.send(peer, 'control', [encodeControl(message)]),
     );
     const joiningServer = new ClusterFormation(
-      { seeds: new Seeds([]), createsAlone: true, usesMdns },
+      { seeds: new Seeds([]), intent: intentWith({ usesMdns }) },
       {
         transport,
-        bootstrapMember: null,
+        bootstrapRunner: null,
+        secrets,
         peers,
         clock,
         log,
@@ -135,6 +137,7 @@ test('a member that finds it within that second, and misses it, takes it in', as
 });
 
 const second = 'creating a second cluster of this name instead of joining the first';
+const waits = 'not in a cluster yet; still looking';
 const rows = [
   [
     'it joins the one cluster that mDNS finds',
@@ -143,7 +146,12 @@ const rows = [
     'joining the cluster that mDNS found',
   ],
   ['it stays out of a cluster that has its name, and warns', true, 'nameTaken', second],
-  ['without mDNS it stays out of a cluster that dials it', false, 'nameFree', second],
+  [
+    'without mDNS it neither joins a cluster that dials it, nor creates one',
+    false,
+    'nameFree',
+    waits,
+  ],
 ] as const;
 
 for (const [what, usesMdns, relation, line] of rows) {
@@ -153,10 +161,10 @@ for (const [what, usesMdns, relation, line] of rows) {
     const member = await stage.member('ann', 'c1', relation);
     if (usesMdns) stage.joiningServer?.discovered('ann', ['ann:1']);
     else member.keep('new', ['s1:1']);
-    await stage.clock.elapse(2000);
+    await stage.clock.elapse(line === waits ? 5000 : 2000);
     assert.equal(
       [stage.createdAt !== null, stage.asked],
-      line === second ? [true, []] : [false, ['ann']],
+      line === second ? [true, []] : [false, line === waits ? [] : ['ann']],
     );
     assert.ok(stage.log.events.includes(line), stage.log.events.join('\n'));
   });
