@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../base/assert.ts';
-import { onChange } from './configuration/change.ts';
+import { onChange, onProbe } from './configuration/change.ts';
 import type { Effect } from './effects.ts';
 import {
   campaign,
@@ -173,6 +173,8 @@ export class RaftCore {
         return onRead(state, input.ref);
       case 'change':
         return onChange(state, input);
+      case 'probe':
+        return onProbe(state);
       case 'transfer':
         return onTransfer(state, input.ref, input.to);
       case 'persisted':

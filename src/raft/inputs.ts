@@ -44,6 +44,8 @@ export type Input =
       readonly reason: string;
       readonly changes: readonly MemberChange[];
     }
+  /** Makes a leader append a no-op. Whoever stores that entry has been running since. */
+  | { readonly type: 'probe' }
   /** Requests a transfer of leadership to `to` (`noMember`: to the best voter). */
   | { readonly type: 'transfer'; readonly ref: number; readonly to: MemberId }
   /** All `persist` effects up to the one that ended at (index, term) are on disk. For a persist

@@ -217,6 +217,7 @@ export class RunningServer implements ServerRun {
       zone: config.zone,
       host: config.hostId ?? detectHostId(),
       role: config.role,
+      leavesOnStop: config.leaveOnStop,
       messageBytesMax: memoryBudget(config.memoryBytesMax).messages,
       seeds: former === undefined ? config.peers : seedsOf(config, directory, others),
       seedSources: seedSources(config),
@@ -438,10 +439,11 @@ export class RunningServer implements ServerRun {
     this.#end.resolve({ ...end, others });
   }
 
-  async #handOver({ leave, timeUp }: Handover): Promise<void> {
+  async #handOver(handover: Handover): Promise<void> {
+    const { leave, timeUp } = handover;
     this.#endWaits();
     await this.#founding;
-    await Promise.race([new Promise<void>((done) => this.#node.handOver(leave, done)), timeUp]);
+    await Promise.race([new Promise<void>((done) => this.#node.handOver(handover, done)), timeUp]);
     const { members, self } = this.status();
     if (leave && !this.#hasLeft && self.memberId !== null && members.length > 1) {
       this.#log.warn({}, 'this server could not leave the cluster, and stays a member');

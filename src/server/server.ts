@@ -88,7 +88,7 @@ export interface Server extends Fleet {
 }
 
 /** A server, with functions that only its own process may call. @internal */
-export interface StartedServer extends Server, Pick<Stopping, 'hurry'> {
+export interface StartedServer extends Server, Omit<Stopping, 'stop'> {
   /** Moves the HTTP pages for metrics and health to these addresses. Rejects if an address is not
    * allowed or not available. */
   serveMetrics(addresses: readonly string[]): Promise<void>;
@@ -164,9 +164,9 @@ export async function startServer(
   await supervisor.start(giveUp);
   backups?.start();
   security.warn();
-  const { stop, hurry } = stoppingOf(supervisor, config.leaveOnStop, () => backups?.finish());
+  const { stop, ...stopping } = stoppingOf(supervisor, config.leaveOnStop, () => backups?.finish());
   return Object.assign(serverOf(supervisor, runDeps, stop), {
-    hurry,
+    ...stopping,
     secret,
     fleet,
     serveMetrics: (addresses: readonly string[]) => security.moveMetrics(fronts.http, addresses),

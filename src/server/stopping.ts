@@ -1,6 +1,7 @@
 /**
  * The first part of a server's orderly stop: its last writes go into the backups, and then it hands
- * over. Both share one time limit, so that the process ends before an orchestrator kills it.
+ * over. Both share one time limit, so that the process ends before an orchestrator kills it. The
+ * limit begins anew while the exit would cost the cluster its majority.
  */
 
 import { constants } from 'node:os';
@@ -28,6 +29,8 @@ export interface Stopping {
   readonly stop: (options?: StopOptions) => Promise<void>;
   /** Makes a stop skip what is left of its backups and its handover. */
   readonly hurry: () => void;
+  /** Resolves when a stop has no time left for its backups and its handover. */
+  readonly timeUp: Promise<void>;
 }
 
 /** Makes the functions that stop a server. @param finishBackups ships the last writes */
@@ -38,9 +41,13 @@ export function stoppingOf(
 ): Stopping {
   const { promise: timeUp, resolve: hurry } = Promise.withResolvers<void>();
   const stopOnce = async (leave: boolean): Promise<void> => {
-    const late = nodeClock.after(handOverMillisMax, hurry);
+    let late = nodeClock.after(handOverMillisMax, hurry);
+    const extend = (): void => {
+      late.cancel();
+      late = nodeClock.after(handOverMillisMax, hurry);
+    };
     await Promise.race([finishBackups(), timeUp]);
-    await supervisor.stop({ leave, timeUp }).finally(() => late.cancel());
+    await supervisor.stop({ leave, timeUp, extend }).finally(() => late.cancel());
   };
   let stopped: Promise<void> | null = null;
   const stop = async (options?: StopOptions): Promise<void> => {
@@ -50,5 +57,5 @@ export function stoppingOf(
     stopped ??= stopOnce(leave);
     return stopped;
   };
-  return { stop, hurry };
+  return { stop, hurry, timeUp };
 }

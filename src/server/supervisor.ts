@@ -11,6 +11,7 @@
  */
 
 import type { UsageSource } from '../base/metrics/usage.ts';
+import type { HandoverCaller } from '../cluster/membership/orderly-stop.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import type { Neighbour } from '../transport/messages/greeting.ts';
 import type { KeptSecret } from '../transport/network/kept-secrets.ts';
@@ -44,9 +45,7 @@ export interface ServerRunEnd extends RunHints {
 }
 
 /** How a server hands over before it stops on request. */
-export interface Handover {
-  /** Whether the server also gives up its membership. */
-  readonly leave: boolean;
+export interface Handover extends HandoverCaller {
   /** Resolves when the server must wait no longer. */
   readonly timeUp: Promise<void>;
 }

@@ -17,6 +17,8 @@ export interface Place {
   readonly zone: string | null;
   readonly host: string;
   readonly role: ServerRole;
+  /** Whether its disk is not expected to come back after a stop. @default false */
+  readonly leavesOnStop?: boolean;
 }
 
 /** An illness that lasts until it is cured (illnesses.ts). */

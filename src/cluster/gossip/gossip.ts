@@ -51,7 +51,15 @@ const tagsMillis = 100;
 /** The fields of a server's gossip record that do not change while the process runs. */
 type GossipSelf = Pick<
   MemberRecord,
-  'clusterName' | 'incarnation' | 'name' | 'version' | 'machineVersion' | 'zone' | 'host' | 'role'
+  | 'clusterName'
+  | 'incarnation'
+  | 'name'
+  | 'version'
+  | 'machineVersion'
+  | 'zone'
+  | 'host'
+  | 'role'
+  | 'leavesOnStop'
 >;
 
 export interface GossipDeps extends GossipPorts {
@@ -469,9 +477,10 @@ function firstFacts(self: GossipSelf, wallMillis: number): OwnFacts {
     zone: self.zone,
     host: self.host,
     role: self.role,
+    ...(self.leavesOnStop && { leavesOnStop: true }),
     startedAt: Math.max(0, Math.floor(wallMillis)),
     writeMillis: 0,
-    unlinkedVoters: 0,
+    unlinked: [],
     unhealthy: [],
     clusterId: null,
     memberId: null,

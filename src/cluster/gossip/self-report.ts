@@ -7,10 +7,15 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { DiskFitness } from '../../proto/client/problems.ts';
+import type { MemberId } from '../../raft/types.ts';
 import type { ScrubReport } from '../../replica/health/scrub-report.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { WriteTimes } from '../../storage/log/log-store.ts';
-import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.ts';
+import {
+  type MemberRecord,
+  standbysMax,
+  unlinkedMax,
+} from '../../transport/messages/member-record.ts';
 import type { MembershipRunner } from '../membership/membership-runner.ts';
 import type { Gossip } from './gossip.ts';
 
@@ -65,6 +70,7 @@ export class SelfReport {
    * `distance`, which leaves out the delay of this process. */
   #roundTrips: readonly { readonly measured: number; readonly distance: number }[] = [];
   #majorityMillis: number | undefined;
+  #unlinked: readonly MemberId[] = [];
   #timer: Timer | null = null;
 
   constructor(deps: SelfReportDeps) {
@@ -82,13 +88,23 @@ export class SelfReport {
     this.#timer?.cancel();
   }
 
+  /** Takes back the report of a missing link at once. Until the next sample, `can-stop` would
+   * otherwise refuse the next step of a rolling restart. */
+  linkUp(): void {
+    if (this.#unlinked.length === 0) return;
+    const { unlinked = [] } = this.#deps.replica()?.roundTrips.links() ?? {};
+    this.#unlinked = this.#unlinked.filter((id) => unlinked.includes(id));
+    this.#deps.gossip.updateRecord({ unlinked: this.#unlinked });
+  }
+
   #sample(): void {
     this.#deps.gossip.clock.look();
     const replica = this.#deps.replica();
     if (replica === null) return;
     this.#sampleDisk(replica);
     const { gossip, backups, settings } = this.#deps;
-    const { majorityMillis, unlinkedVoters } = replica.roundTrips.links();
+    const { majorityMillis, unlinked } = replica.roundTrips.links();
+    this.#unlinked = unlinked.slice(0, unlinkedMax);
     this.#sampleRoundTrip(majorityMillis, replica.membership.isLeading);
     const ids = replica.membership.standbys().slice(0, standbysMax);
     gossip.updateRecord({
@@ -96,7 +112,7 @@ export class SelfReport {
       unhealthy: replica.membership.unhealthy(),
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,
-      unlinkedVoters,
+      unlinked: this.#unlinked,
       ...replica.fullMembers.sample(),
       ...backups?.(),
       ...(settings !== undefined && { settings }),

@@ -1,6 +1,6 @@
 /**
- * Measures on the leader how long each member has been healthy, silent, behind, or without
- * progress. The tracker decides nothing: the membership planner receives the values as
+ * Measures on the leader how long each member has been healthy, silent, behind, without a link, or
+ * without progress. The tracker decides nothing: the membership planner receives the values as
  * `MemberView`s.
  *
  * Invariant: a pause of the leader does not count as silence of the others. Each observation adds
@@ -69,6 +69,7 @@ interface Observation {
    * until it has stored this entry. */
   awaited: Index;
   behindForMillis: number;
+  unlinkedForMillis: number;
   /** Whether the member is dead or unhealthy, and this failure has already been counted. */
   isFailing: boolean;
 }
@@ -82,6 +83,7 @@ const unseen: Readonly<Observation> = {
   snapshotBytes: 0,
   awaited: 0,
   behindForMillis: 0,
+  unlinkedForMillis: 0,
   isFailing: false,
 };
 
@@ -126,11 +128,15 @@ export class MemberTracker {
     this.#observedAt = nowMillis;
     const unwell = this.#unwellForMillis + (gossip.localHealthGood() ? -step : step);
     this.#unwellForMillis = Math.min(Math.max(0, unwell), 2 * policy().deadAfterMillis);
-    for (const { id, peerId } of status.configuration.members) {
+    const { members } = status.configuration;
+    for (const { id, peerId } of members) {
       const progress = this.#progressOf(status, id, peerId);
       if (progress === undefined) continue;
-      const isFull = gossip.record(peerId)?.disk === 'full';
-      this.#advance(id, progress, status, { step, isFull });
+      const { disk, unlinked = [] } = gossip.record(peerId) ?? {};
+      const lacksLink = members.some(
+        (other) => unlinked.includes(other.id) && gossip.health(other.peerId).update === 'alive',
+      );
+      this.#advance(id, progress, status, { step, isFull: disk === 'full', lacksLink });
     }
     const isMember = (id: MemberId): boolean => id === this.#self || status.progress.has(id);
     for (const id of this.#seen.keys()) if (!isMember(id)) this.#seen.delete(id);
@@ -141,12 +147,13 @@ export class MemberTracker {
     id: MemberId,
     { match, recentlyActive }: Progress,
     { lastIndex, commit }: CoreStatus,
-    { step, isFull }: { readonly step: number; readonly isFull: boolean },
+    { step, isFull, lacksLink }: { step: number; isFull: boolean; lacksLink: boolean },
   ): void {
     const seen = this.#seen.getOrInsertComputed(id, () => ({ ...unseen, match }));
     seen.healthyForMillis = recentlyActive && seen.alive ? seen.healthyForMillis + step : 0;
     seen.alive = recentlyActive;
     seen.silentForMillis = recentlyActive ? 0 : seen.silentForMillis + step;
+    seen.unlinkedForMillis = lacksLink ? seen.unlinkedForMillis + step : 0;
     // Silence is measured separately, so a member that has just returned is neither behind nor
     // stuck.
     const isBehind = recentlyActive && (isFull || match < seen.awaited);
@@ -194,6 +201,7 @@ export class MemberTracker {
         silentForMillis: seen.silentForMillis,
         stalledForMillis: seen.stalledForMillis,
         behindForMillis: seen.behindForMillis,
+        unlinkedForMillis: seen.unlinkedForMillis,
         crashesAgoMillis: gossip.crashesAgoMillis(peerId),
         failuresAgoMillis: this.#failures.agoMillis(id, nowMillis),
         report: gossip.record(peerId),

@@ -1,10 +1,12 @@
 /**
- * Carries out membership changes on the leader: joins, removals, drains, stops, leadership
- * transfers, and the plans of the planner (planner/planner.ts). Every change is conditional on the
- * configuration that it was planned from, and only one change is in progress at a time.
+ * Carries out membership changes on the leader: joins, leadership transfers, and the plans of the
+ * planner (planner/planner.ts). Removals, drains and stops only wait until the planner has met
+ * their wish. Every change is conditional on the configuration that it was planned from, and only
+ * one change is in progress at a time.
  *
- * Invariant: a server receives its member id only when the entry that admits it is committed and
- * applied here. So the server keeps that id, whatever happens to this leader.
+ * Invariants: a change of voters is proposed only after a probe has shown that the voters run. A
+ * server receives its member id only when the entry that admits it is committed and applied here,
+ * so the server keeps that id, whatever happens to this leader.
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
@@ -15,7 +17,6 @@ import type { CoreStatus } from '../../raft/core.ts';
 import {
   type Configuration,
   type Index,
-  type MemberChange,
   type MemberId,
   type MemberInfo,
   noMember,
@@ -28,15 +29,28 @@ import type { MembershipChanges, Replica } from '../../replica/replica.ts';
 import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.ts';
 import { type Answer, LeaderTransfer } from './leader-transfer.ts';
 import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.ts';
-import { planDrain, planUndrain, whyNotStop } from './planner/draining.ts';
 import { explainPlan, explainRemovals } from './planner/explain.ts';
 import { hasRoomToJoin } from './planner/joining.ts';
 import { handOver, lastingObstacleOf, successorOf } from './planner/leadership.ts';
-import { type LeaveRequest, planLeave, type RequestStep } from './planner/leaving.ts';
 import { isDrained, isReady, nameStatus, problemOf } from './planner/member-health.ts';
-import { namesOf, type PlannerInput, rest, type WantedTransfer } from './planner/plan.ts';
+import {
+  namesOf,
+  type Plan,
+  type PlannerInput,
+  type Removal,
+  type WantedChange,
+  type WantedTransfer,
+} from './planner/plan.ts';
 import { plan } from './planner/planner.ts';
-import { planStop } from './planner/stopping.ts';
+import { hasEvidence, votersAfter, whyNotStop } from './planner/quorums.ts';
+import {
+  acceptRemoval,
+  planDrain,
+  planUndrain,
+  type RequestStep,
+  type StopVerdict,
+  stopVerdict,
+} from './planner/requests.ts';
 import { explainMember, unknownMember } from './planner/why.ts';
 
 /** How often the leader checks whether a change is needed, milliseconds. */
@@ -48,7 +62,8 @@ const transferFailuresMax = 3;
 
 interface Current {
   readonly ref: number;
-  readonly cause: Join | MemberRequest | null;
+  /** The request that the change admits; null: the change is no admission. */
+  readonly join: Join | null;
   readonly what: string;
   /** The log index of the configuration change; 0 until the Raft core has accepted the change. */
   index: Index;
@@ -80,20 +95,18 @@ export class MembershipRunner implements MembershipChanges {
   readonly #tracker: MemberTracker;
   readonly #healthReporter: HealthReporter;
   /**
-   * The waiting join requests, which are served in order. In `#requests`, a removal or a drain that
-   * has to wait goes to the back. Every request is answered once: when it is done or rejected, at
-   * its deadline, or when this server stops leading.
+   * The waiting join requests, which are served in order. Every request, also in `#requests`, is
+   * answered once: when it is done or rejected, at its deadline, or when this server stops leading.
    */
   #joins: Join[] = [];
-  #requests: MemberRequest[] = [];
-  /** How many undrain requests each member has had. A drain in progress ends when the count
-   * changes, so that it cannot undo a later undrain. */
-  readonly #undrains = new Map<MemberId, number>();
+  readonly #requests = new Set<MemberRequest>();
   #current: Current | null = null;
+  /** The voters that the planner wants, and the first entry from after it began to want them. */
+  #probe: { readonly voters: string; readonly index: Index } | null = null;
+  /** When the last probe, change or leadership of this server began, monotonic milliseconds. */
+  #movedAt = 0;
   readonly #transfer: LeaderTransfer;
   #lastRule = '';
-  /** See `StopRequest.probeIndex`. */
-  #probeIndex: Index | null = null;
 
   constructor(self: MemberId, configuration: Configuration, deps: MembershipDeps) {
     this.#self = self;
@@ -120,7 +133,7 @@ export class MembershipRunner implements MembershipChanges {
 
   /**
    * Removes a member; answers once the configuration without the member is committed. If the member
-   * is the leader, it transfers its leadership first. `NOT_LEADER` then means: repeat the request
+   * is the leader, it gives up its leadership first. `NOT_LEADER` then means: repeat the request
    * at the new leader.
    * @param force accepts fewer voters than the minimum.
    */
@@ -137,36 +150,29 @@ export class MembershipRunner implements MembershipChanges {
   /** Drains a member for maintenance, and answers when the member may stop. `NOT_LEADER` means:
    * repeat the request at the new leader. */
   drain(member: MemberId, answer: Answer<string>): void {
-    const undrains = this.#undrains.get(member);
-    const step = (input: PlannerInput): RequestStep =>
-      undrains === this.#undrains.get(member)
-        ? planDrain(input, member)
-        : rest('it was put back into service meanwhile');
-    this.#enqueue({ kind: 'drain', member, answer, step });
+    this.#enqueue({ kind: 'drain', member, answer });
   }
 
-  /** Puts a drained member back into service. */
+  /** Puts a drained member back into service. A waiting drain fails, or it would undo this. */
   undrain(member: MemberId, answer: Answer<string>): void {
-    this.#undrains.set(member, (this.#undrains.get(member) ?? 0) + 1);
-    this.#enqueue({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
+    for (const request of this.#requests) {
+      const isDrain = request.kind === 'drain' && request.member === member;
+      if (isDrain) this.#reject(request, 'it was put back into service meanwhile');
+    }
+    this.#enqueue({ kind: 'undrain', member, answer });
   }
 
   /**
-   * Takes the next step for a member that stops in order. The member asks until the answer is true.
+   * Takes the next step, and tells a member that stops in order whether it may exit. The member
+   * asks again and again.
    * @param waitedMillis for how long the member has been stopping
-   * @returns whether nothing more can be done for the member
    */
-  mayExit(member: MemberId, waitedMillis: number): boolean {
-    if (!this.#leading || this.#transfer.isOpen) return false;
+  askToExit(member: MemberId, waitedMillis: number): StopVerdict {
+    if (!this.#leading) return 'wait';
     const status = this.#deps.core.status();
-    const isBusy = this.#busy(status) !== null;
-    const probeIndex = this.#probeIndex;
-    const step = planStop(this.#input(status), { member, waitedMillis, isBusy, probeIndex });
-    if (step.kind === 'change' && step.changes.length === 0)
-      this.#probeIndex = status.lastIndex + 1;
-    if (step.kind === 'change') this.#propose(status, step.changes, step.reason, null);
-    if (step.kind === 'transfer') this.#handOver(status, step);
-    return step.kind === 'release';
+    const plan = this.#advance(status, this.#input(status));
+    const isStuck = this.#deps.clock.monotonicMillis() - this.#movedAt >= changeMillisMax;
+    return stopVerdict(this.#inputOfStops(status), { member, waitedMillis, plan, isStuck });
   }
 
   /**
@@ -175,10 +181,8 @@ export class MembershipRunner implements MembershipChanges {
    * @param zone empty: no zone
    */
   canStop(named: readonly MemberId[], zone: string): Outcome<OperatorResponse<'canStop'>> {
-    const status = this.#deps.core.status();
-    const configuration = { ...status.configuration, votersOutgoing: status.votersOutgoing };
-    const input = { ...this.#input(status), configuration };
-    const { members } = input;
+    const input = this.#inputOfStops(this.#deps.core.status());
+    const { configuration, members } = input;
     const inZone = [...members.keys()].filter((id) => members.get(id)?.report?.zone === zone);
     if (zone !== '' && inZone.length === 0) {
       const message = `no member is in zone "${zone}"; see "quorate members"`;
@@ -268,8 +272,8 @@ export class MembershipRunner implements MembershipChanges {
     const found = membersMeantBy(named, input.configuration.members);
     const member = 'code' in found ? undefined : found.at(-1);
     if (member !== undefined) {
-      const isLeaving = [this.#current?.cause, ...this.#requests].some(
-        (cause) => cause?.kind === 'removal' && cause.member === member.id,
+      const isLeaving = [...this.#requests].some(
+        (request) => request.kind === 'removal' && request.member === member.id,
       );
       return explainMember(input, member.id, isLeaving);
     }
@@ -299,6 +303,7 @@ export class MembershipRunner implements MembershipChanges {
   // ---- events ----
 
   roleChanged(leading: boolean, term: Term, leader: MemberId): void {
+    if (!leading && this.#leading && leader !== this.#self) this.#lostLeadership(leader);
     if (leader !== noMember && leader !== this.#self) {
       this.#otherLeader = leader;
       this.#transfer.succeeded(this.nameOf(leader), term);
@@ -308,8 +313,8 @@ export class MembershipRunner implements MembershipChanges {
       this.#tracker.restart(this.#otherLeader, this.#leadingSince);
       this.#otherLeader = noMember;
       this.#transfer.restart();
+      this.#movedAt = this.#leadingSince;
     }
-    if (!leading && this.#leading && leader !== this.#self) this.#lostLeadership(leader);
     this.#leading = leading;
   }
 
@@ -327,7 +332,7 @@ export class MembershipRunner implements MembershipChanges {
     const error = { code: request.code, message: request.message };
     if (this.#transfer.rejected(request.ref, error)) return true;
     if (this.#current?.ref !== request.ref) return false;
-    this.#current.cause?.answer({ ok: false, error });
+    this.#current.join?.answer({ ok: false, error });
     this.#current = null;
     return true;
   }
@@ -339,17 +344,8 @@ export class MembershipRunner implements MembershipChanges {
     if (current === null || current.index === 0 || index < current.index) return;
     if (configuration.votersOutgoing.length > 0) return;
     this.#current = null;
-    const { cause } = current;
-    if (cause?.kind === 'join') cause.answer({ ok: true, value: current.index });
-    if (cause === null || cause.kind === 'join') return;
-    if (configuration.members.some(({ id }) => id === cause.member)) {
-      // The member is still in the configuration, so the request needs another step. It goes to the
-      // front of the queue, so that it continues before the planner makes a change of its own.
-      this.#requests.unshift({ ...cause, waitsFor: 'the first step is done' });
-      this.#plannedAt = Number.NEGATIVE_INFINITY;
-    } else {
-      cause.answer({ ok: true, value: `${current.what}: done` });
-    }
+    current.join?.answer({ ok: true, value: current.index });
+    if (this.#requests.size > 0) this.#planSoon();
   }
 
   /** Expires requests and, on the leader, starts the next change. Called once per Raft tick. */
@@ -365,39 +361,39 @@ export class MembershipRunner implements MembershipChanges {
     const input = this.#input(status);
     this.#tracker.countFailures(input, now);
     this.#healthReporter.report(input);
-    if (this.#transfer.isOpen) return;
-    const urgent = handOver(input);
-    if (urgent?.kind === 'transfer') this.#handOver(status, urgent);
-    else if (this.#busy(status) === null) this.#next(input, status);
+    this.#advance(status, input);
   }
 
   // ---- within ----
 
-  #enqueue(asked: Omit<Join, 'deadline'> | Omit<MemberRequest, 'deadline'>): void {
-    const request = { ...asked, deadline: this.#deps.clock.monotonicMillis() + changeMillisMax };
-    if (this.#joins.length + this.#requests.length >= waitingMax) {
+  #enqueue(asked: Asked<Join> | Asked<MemberRequest>): void {
+    const deadline = this.#deps.clock.monotonicMillis() + changeMillisMax;
+    const request = { ...asked, deadline, waitsFor: 'see "quorate members"' };
+    if (this.#joins.length + this.#requests.size >= waitingMax) {
       request.answer({ ok: false, error: tooManyWaiting });
     } else if (request.kind === 'join') this.#joins.push(request);
-    else this.#requests.push(request);
-    // The next tick handles the request, without waiting for `planEveryMillis` to pass.
-    this.#plannedAt = Number.NEGATIVE_INFINITY;
+    else this.#requests.add(request);
+    this.#planSoon();
   }
 
-  #requestRemoval(request: LeaveRequest, answer: Answer<string>): void {
-    const { member } = request;
-    this.#enqueue({ kind: 'removal', member, answer, step: (input) => planLeave(input, request) });
+  #requestRemoval(removal: Omit<Removal, 'mayRejoin'>, answer: Answer<string>): void {
+    const done = `${this.nameOf(removal.member)} ${removal.why}: done`;
+    this.#enqueue({ kind: 'removal', ...removal, mayRejoin: false, done, answer });
+  }
+
+  /** Makes the next tick plan, without waiting for `planEveryMillis` to pass. */
+  #planSoon(): void {
+    this.#plannedAt = Number.NEGATIVE_INFINITY;
   }
 
   /** Answers the waiting requests whose deadline has passed. */
   #expire(nowMillis: number): void {
-    const late = [...this.#joins, ...this.#requests].filter(
-      ({ deadline }) => deadline <= nowMillis,
-    );
-    this.#joins = this.#joins.filter((join) => !late.includes(join));
-    this.#requests = this.#requests.filter((request) => !late.includes(request));
-    for (const { answer, waitsFor = 'see "quorate members"' } of late) {
-      const message = `the change could not start within ${changeMillisMax} ms: ${waitsFor}`;
-      answer({ ok: false, error: { code: 'TIMEOUT', message } });
+    for (const request of [...this.#joins, ...this.#requests]) {
+      if (request.deadline > nowMillis) continue;
+      if (request.kind === 'join') this.#joins = this.#joins.filter((join) => join !== request);
+      else this.#requests.delete(request);
+      const message = `the change was not made within ${changeMillisMax} ms: ${request.waitsFor}`;
+      request.answer({ ok: false, error: { code: 'TIMEOUT', message } });
     }
   }
 
@@ -424,30 +420,64 @@ export class MembershipRunner implements MembershipChanges {
       lastIndex: status.lastIndex,
       joinBytes: this.#deps.joinBytes(),
       members: this.#tracker.views(status, now),
+      removals: [],
       policy: policy(),
     };
   }
 
-  #next(input: PlannerInput, status: CoreStatus): void {
-    const request = this.#requests.shift();
-    if (request !== undefined && this.#stepNow(input, status, request)) return;
-    const join = this.#nextJoin(input);
-    if (join !== undefined) {
-      const { joiningServer } = join;
-      const changes: MemberChange[] = [{ op: 'addLearner', member: joiningServer }];
-      return this.#propose(status, changes, `${joiningServer.name} asked to join`, join);
+  /** The input for judging a stop. Until the end of a change is committed, an election may still
+   * need a majority of the old voters. */
+  #inputOfStops(status: CoreStatus): PlannerInput {
+    const configuration = { ...status.configuration, votersOutgoing: status.votersOutgoing };
+    return { ...this.#input(status), configuration };
+  }
+
+  /** Answers the requests that are settled, and begins the most important change.
+   * @returns what the planner wants; null: a change is in progress */
+  #advance(status: CoreStatus, observed: PlannerInput): Plan | null {
+    if (this.#transfer.isOpen) return null;
+    const urgent = handOver(observed);
+    if (urgent?.kind === 'transfer') this.#handOver(status, urgent);
+    if (this.#busy(status) !== null) return null;
+    let input = observed;
+    for (const request of this.#requests) {
+      const step = this.#settle(input, request);
+      if (step?.kind === 'accepted') input = step.input;
+      if (step?.kind === 'change') return this.#change(status, input, step);
     }
     const wanted = plan(input);
-    if (wanted.kind === 'change') {
-      this.#propose(status, wanted.changes, wanted.reason, null);
-    } else if (wanted.kind === 'transfer') {
-      // No transfer while a removal waits: a new leader would begin to wait for a standby again. If
-      // that leader is the member to be removed, it would hand over again, and so on for ever.
-      if (!this.#requests.some(({ kind }) => kind === 'removal')) this.#handOver(status, wanted);
+    if (wanted.kind === 'change') return this.#change(status, input, wanted);
+    this.#probe = null;
+    const join = this.#nextJoin(input);
+    if (join !== undefined) {
+      const { joiningServer: member } = join;
+      const reason = `${member.name} asked to join`;
+      this.#propose(status, { changes: [{ op: 'addLearner', member }], reason }, join);
+      return null;
+    }
+    if (wanted.kind === 'transfer') {
+      // A new leader would forget the removals that wait, and might hand the leadership back.
+      const waits = (one: MemberRequest) => one.kind === 'removal' && !input.removals.includes(one);
+      if (![...this.#requests].some(waits)) this.#handOver(status, wanted);
     } else if (wanted.rule !== this.#lastRule) {
       this.#deps.log.debug({ rule: wanted.rule }, 'no membership change');
       this.#lastRule = wanted.rule;
     }
+    return wanted;
+  }
+
+  /** Proposes a change. A change of voters first appends a probe, and waits for its evidence. */
+  #change(status: CoreStatus, input: PlannerInput, wanted: WantedChange): WantedChange {
+    const next = votersAfter(input.configuration, wanted.changes);
+    const voters = next.join();
+    if (voters === input.configuration.voters.join()) this.#propose(status, wanted);
+    else if (this.#probe?.voters !== voters) {
+      this.#probe = { voters, index: status.lastIndex + 1 };
+      this.#movedAt = this.#deps.clock.monotonicMillis();
+      this.#deps.driver.input({ type: 'probe' });
+    } else if (hasEvidence(input, next, this.#probe.index)) this.#propose(status, wanted);
+    if (this.#probe !== null) this.#planSoon();
+    return wanted;
   }
 
   /**
@@ -472,6 +502,7 @@ export class MembershipRunner implements MembershipChanges {
   /** Carries out a leadership transfer that the planner has decided on. */
   #handOver(status: CoreStatus, { to, reason }: WantedTransfer): void {
     const { driver, refs, log } = this.#deps;
+    this.#probe = null;
     // A configuration entry without changes puts the reason into the membership history. The
     // transfer replicates the entry to the successor, and does not wait for its commit, because
     // this server's disk may hang.
@@ -484,52 +515,51 @@ export class MembershipRunner implements MembershipChanges {
     });
   }
 
-  /** Takes the next step of a removal or a drain. Returns false if the request has to wait. */
-  #stepNow(input: PlannerInput, status: CoreStatus, request: MemberRequest): boolean {
-    const { member, answer } = request;
+  /** Answers a removal or a drain if it is done or impossible.
+   * @returns the next step; null: the member is gone */
+  #settle(input: PlannerInput, request: MemberRequest): RequestStep | null {
+    const { member } = request;
     if (!input.configuration.members.some(({ id }) => id === member)) {
       const message = `member ${member} is not in the cluster; see "quorate members"`;
-      answer({ ok: false, error: { code: 'NOT_FOUND', message } });
-      return true;
+      if (request.kind === 'removal') this.#answer(request, { ok: true, value: request.done });
+      else this.#answer(request, { ok: false, error: { code: 'NOT_FOUND', message } });
+      return null;
     }
-    const step = request.step(input);
-    switch (step.kind) {
-      case 'change':
-        this.#propose(status, step.changes, step.reason, request);
-        return true;
-      case 'done':
-        answer({ ok: true, value: step.message });
-        return true;
-      case 'handOver':
-        this.transfer(noMember, (outcome) => {
-          answer({ ok: false, error: outcome.ok ? handedOver : outcome.error });
-        });
-        return true;
-      case 'wait':
-        this.#requests.push({ ...request, waitsFor: step.rule });
-        return false;
-      case 'rest': {
-        const what = request.kind === 'drain' ? 'drained' : 'removed';
-        // An earlier step may have drained the member, perhaps at another leader. The operator must
-        // learn that it stays drained.
-        const mark = isDrained(input, member) ? '; it stays drained until members undrain' : '';
-        const message = `${this.nameOf(member)} cannot be ${what} now: ${step.rule}${mark}`;
-        answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
-        return true;
-      }
-    }
+    const step =
+      request.kind === 'removal'
+        ? acceptRemoval(input, request)
+        : (request.kind === 'drain' ? planDrain : planUndrain)(input, member);
+    if (step.kind === 'wait') request.waitsFor = step.rule;
+    if (step.kind === 'done') this.#answer(request, { ok: true, value: step.message });
+    // An earlier step may have drained the member, perhaps at another leader. The operator must
+    // learn that it stays drained.
+    const mark = isDrained(input, member) ? '; it stays drained until members undrain' : '';
+    if (step.kind === 'rest') this.#reject(request, step.rule + mark);
+    return step;
+  }
+
+  #reject(request: MemberRequest, rule: string): void {
+    const what = request.kind === 'removal' ? 'removed' : 'drained';
+    const message = `${this.nameOf(request.member)} cannot be ${what} now: ${rule}`;
+    this.#answer(request, { ok: false, error: { code: 'CHANGE_REFUSED', message } });
+  }
+
+  #answer(request: MemberRequest, outcome: Outcome<string>): void {
+    this.#requests.delete(request);
+    request.answer(outcome);
   }
 
   #propose(
-    status: CoreStatus,
-    changes: readonly MemberChange[],
-    reason: string,
-    cause: Join | MemberRequest | null,
+    { configurationIndex: expected }: CoreStatus,
+    { changes, reason }: Omit<WantedChange, 'kind'>,
+    join: Join | null = null,
   ): void {
     const ref = this.#deps.refs.next();
-    this.#current = { ref, cause, what: reason, index: 0 };
-    this.#deps.log.debug({ reason, from: status.configurationIndex }, 'membership change proposed');
-    this.#deps.driver.change({ ref, expected: status.configurationIndex, reason, changes });
+    this.#current = { ref, join, what: reason, index: 0 };
+    this.#probe = null;
+    this.#movedAt = this.#deps.clock.monotonicMillis();
+    this.#deps.log.debug({ reason, from: expected }, 'membership change proposed');
+    this.#deps.driver.change({ ref, expected, reason, changes });
   }
 
   #lostLeadership(leader: MemberId): void {
@@ -540,13 +570,20 @@ export class MembershipRunner implements MembershipChanges {
   }
 
   #rejectChanges(error: ErrorInfo): void {
-    const waiting = [...this.#joins.splice(0), ...this.#requests.splice(0), this.#current?.cause];
+    const waiting = [...this.#joins.splice(0), ...this.#requests, this.#current?.join];
+    const { voters, members } = this.#configuration;
+    const hasYielded = this.#transfer.isOpen || !voters.includes(this.#self);
+    const isMember = (member: MemberId): boolean => members.some(({ id }) => id === member);
+    this.#requests.clear();
     this.#current = null;
+    this.#probe = null;
     for (const request of waiting) {
-      // The caller is told to repeat a drain, which is harmless, and the removal of this server,
-      // which needs a new leader anyway.
-      const isOwn = request?.kind === 'removal' && request.member === this.#self;
-      const isRepeated = (request?.kind === 'drain' || isOwn) && error.code === 'LEADER_CHANGED';
+      // The caller is told to repeat a drain, which is harmless, and a removal for which this server
+      // may have given its leadership away.
+      const isRepeated =
+        error.code === 'LEADER_CHANGED' &&
+        request?.kind !== 'join' &&
+        (request?.kind !== 'removal' || (hasYielded && isMember(request.member)));
       request?.answer({ ok: false, error: isRepeated ? handedOver : error });
     }
   }
@@ -564,7 +601,8 @@ const handedOver: ErrorInfo = { code: 'NOT_LEADER', message: 'another member is 
 /** The maximum number of membership requests that may be queued. */
 const waitingMax = 64;
 
-/** How long a membership request may wait in the queue before it fails, milliseconds. */
+/** How long a membership request may wait before it fails, and how long a change may take before
+ * it counts as stuck, milliseconds. */
 const changeMillisMax = 20_000;
 
 /** A server that asks to join. It has no member id yet: the id is the log index of its
@@ -574,10 +612,12 @@ export type JoiningServer = Omit<MemberInfo, 'id'>;
 interface Waiting<T> {
   readonly answer: Answer<T>;
   readonly deadline: number;
-  /** Why the request last had to go back into the queue, one line. Shown if the request times
-   * out. */
-  readonly waitsFor?: string;
+  /** What the request last had to wait for, one line. Shown if the request times out. */
+  waitsFor: string;
 }
+
+/** A request as its caller makes it. */
+type Asked<T> = T extends unknown ? Omit<T, 'deadline' | 'waitsFor'> : never;
 
 /** A request to join. */
 interface Join extends Waiting<MemberId> {
@@ -585,12 +625,12 @@ interface Join extends Waiting<MemberId> {
   readonly joiningServer: JoiningServer;
 }
 
-/** A request to remove, drain or undrain a member. It may take several configuration changes. */
-interface MemberRequest extends Waiting<string> {
-  readonly kind: 'removal' | 'drain';
-  readonly member: MemberId;
-  readonly step: (input: PlannerInput) => RequestStep;
-}
+/** A request to remove, drain or undrain a member. `done` is the answer after the removal. */
+type MemberRequest = Waiting<string> &
+  (
+    | ({ readonly kind: 'removal'; readonly done: string } & Removal)
+    | { readonly kind: 'drain' | 'undrain'; readonly member: MemberId }
+  );
 
 const tooManyWaiting: ErrorInfo = {
   code: 'OVERLOADED',

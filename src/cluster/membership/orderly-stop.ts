@@ -1,22 +1,26 @@
 /**
- * A stopping server's side of the handover. The server says by gossip that it stops, and then asks
- * the leader again and again whether it may exit. Each question lets the leader take one step
- * (planner/stopping.ts). So no leader keeps a request, and a change of leader loses nothing.
+ * A stopping server's side of the handover. The server says by gossip that it stops, which the
+ * planner takes as its wish. Then it asks the leader again and again whether it may exit
+ * (planner/requests.ts). So no leader keeps a request, and a change of leader loses nothing.
  *
- * Invariant: the server waits only while a leader can still do something for it. So a whole cluster
- * stops quickly, together or in turn. Source: docs/adr/0010.
+ * Invariants: the server waits only while a leader can still do something for it, so a whole
+ * cluster stops quickly, together or in turn. Its time limit begins anew whenever the leader needs
+ * it. Source: docs/adr/0010.
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
 import { isVoter, voteResult } from '../../raft/configuration/quorum.ts';
 import { type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { Gossip } from '../gossip/gossip.ts';
 import type { Control } from '../operator/control.ts';
 import type { ClusterReplica } from './membership-runner.ts';
+import type { StopVerdict } from './planner/requests.ts';
 
-/** The longest time from the call of a stop to the end of its handover, milliseconds. With the
- * three seconds for closing, this fits the ten seconds of grace that Docker gives. */
+/** The longest time from the call of a stop, or from when the leader last needed the server, to the
+ * end of its handover, milliseconds. With the three seconds for closing, this fits the ten seconds
+ * of grace that Docker gives. */
 export const handOverMillisMax = 6000;
 
 /** The pause between two questions to the leader, milliseconds: about the time of one step. */
@@ -24,6 +28,7 @@ const askEveryMillis = 10;
 
 export interface OrderlyStopDeps {
   readonly clock: Clock;
+  readonly log: Log;
   readonly transport: Pick<Transport, 'self' | 'isLinked'>;
   readonly gossip: Pick<Gossip, 'record' | 'announceStop'>;
   readonly control: Pick<Control, 'askToStop'>;
@@ -31,11 +36,20 @@ export interface OrderlyStopDeps {
   readonly replica: () => ClusterReplica | null;
 }
 
+/** The caller of a handover. */
+export interface HandoverCaller {
+  /** Whether the server also gives up its membership. */
+  readonly leave: boolean;
+  /** Makes the caller's time limit begin anew. */
+  readonly extend: () => void;
+}
+
 /** The handover of one stopping server. Its caller limits the time. */
 export class OrderlyStop {
   readonly #deps: OrderlyStopDeps;
-  #leaves = false;
+  #extend = (): void => {};
   #begunAt = 0;
+  #hasExplained = false;
   /** Called at the end of the handover; null: no handover is in progress. */
   #done: (() => void) | null = null;
   #timer: Timer | null = null;
@@ -46,13 +60,12 @@ export class OrderlyStop {
     this.#deps = deps;
   }
 
-  /** Gives away the leadership and the vote, as far as possible, and then calls `done`.
-   * @param leaves whether the server also gives up its membership */
-  begin(leaves: boolean, done: () => void): void {
-    this.#leaves = leaves;
+  /** Gives away the leadership and the vote, as far as possible, and then calls `done`. */
+  begin(caller: HandoverCaller, done: () => void): void {
+    this.#extend = caller.extend;
     this.#begunAt = this.#deps.clock.monotonicMillis();
     this.#done = done;
-    this.#deps.gossip.announceStop(leaves ? 'leaving' : 'stopping');
+    this.#deps.gossip.announceStop(caller.leave ? 'leaving' : 'stopping');
     this.#poll();
   }
 
@@ -86,27 +99,35 @@ export class OrderlyStop {
     const { clock, control } = this.#deps;
     const waitedMillis = Math.round(clock.monotonicMillis() - this.#begunAt);
     if (leader.id === replica.identity.memberId) {
-      if (replica.membership.mayExit(leader.id, waitedMillis)) this.stop();
-      return;
+      return this.#obey(replica.membership.askToExit(leader.id, waitedMillis), waitedMillis);
     }
     if (this.#asked === leader.id) return;
     this.#asked = leader.id;
-    control.askToStop(leader.id, waitedMillis, (mayExit) => {
+    control.askToStop(leader.id, waitedMillis, (verdict) => {
       if (this.#asked === leader.id) this.#asked = noMember;
-      if (mayExit) this.stop();
+      this.#obey(verdict, waitedMillis);
     });
   }
 
-  /** Whether a leader might change anything for this server. */
+  #obey(verdict: StopVerdict, waitedMillis: number): void {
+    if (verdict === 'exit') this.stop();
+    if (verdict !== 'needed' || this.#done === null) return;
+    this.#extend();
+    if (this.#hasExplained || waitedMillis < handOverMillisMax / 2) return;
+    this.#hasExplained = true;
+    this.#deps.log.warn({}, 'this server stays until its vote has moved: the majority needs it');
+  }
+
+  /** Whether a leader might change anything for this server, or need it for a member that leaves. */
   #hasWork({ core: { configuration }, identity }: ClusterReplica): boolean {
-    if (this.#leaves) return true;
-    const mayTakeVote = (one: MemberInfo): boolean => {
-      const record = this.#deps.gossip.record(one.peerId);
-      const mayVote = one.drained !== true && record?.role !== 'replica';
-      const isRunning = (record?.phase ?? 'running') === 'running' && this.#isReached(one);
-      return configuration.learners.includes(one.id) && mayVote && isRunning;
-    };
-    return isVoter(configuration, identity.memberId) && configuration.members.some(mayTakeVote);
+    const votes = isVoter(configuration, identity.memberId);
+    return configuration.members.some((one) => {
+      const { phase = 'running', role } = this.#deps.gossip.record(one.peerId) ?? {};
+      const mayVote = phase === 'running' && one.drained !== true && role !== 'replica';
+      const mayTakeVote = mayVote && configuration.learners.includes(one.id);
+      const isOwn = one.id === identity.memberId;
+      return this.#isReached(one) && (phase === 'leaving' ? isOwn || votes : votes && mayTakeVote);
+    });
   }
 
   /** Whether enough voters run to make a decision. With a leader, a missing link proves nothing,

@@ -29,6 +29,7 @@ import type {
 } from '../../transport/messages/peer-messages.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
 import type { ClusterReplica } from '../membership/membership-runner.ts';
+import { type StopVerdict, stopVerdicts } from '../membership/planner/requests.ts';
 import { ControlRequests, type ControlResponse } from './control-requests.ts';
 import { executeAsLeader } from './leader-operations.ts';
 
@@ -44,7 +45,7 @@ const leaderMillisMax = 3000;
 const leaderPollMillis = 50;
 
 /** The question of a stopping member to the leader. It is one byte: for how many tenths of a second
- * the member has been stopping. The answer is one byte too: 1 if the member may exit. */
+ * the member has been stopping. The answer is one byte too: a position in `stopVerdicts`. */
 const stopMethod = 'stop';
 
 export interface ControlDeps {
@@ -91,8 +92,9 @@ export class Control {
     this.requests = new ControlRequests(deps.clock, deps.refs, (...args) => this.send(...args));
     this.memberMethods.set(stopMethod, ([tenths = 0], from) => {
       const replica = deps.replica();
-      const mayExit = replica?.stopped === null && replica.membership.mayExit(from, tenths * 100);
-      return Uint8Array.of(Number(mayExit));
+      const membership = replica?.stopped === null ? replica.membership : undefined;
+      const verdict = membership?.askToExit(from, tenths * 100) ?? 'wait';
+      return Uint8Array.of(stopVerdicts.indexOf(verdict));
     });
   }
 
@@ -292,12 +294,12 @@ export class Control {
     if (!isSent) fail(noLink);
   }
 
-  /** Asks the leader whether this stopping server may exit (`MembershipRunner.mayExit`). Any
-   * failure counts as no. */
-  askToStop(leader: MemberId, waitedMillis: number, answer: (mayExit: boolean) => void): void {
+  /** Asks the leader whether this stopping server may exit (`MembershipRunner.askToExit`). After
+   * a failure the server waits. */
+  askToStop(leader: MemberId, waitedMillis: number, answer: (verdict: StopVerdict) => void): void {
     const tenths = Uint8Array.of(Math.min(255, waitedMillis / 100));
     this.askMember(leader, stopMethod, tenths, (outcome) => {
-      answer(outcome.ok && outcome.value[0] === 1);
+      answer((outcome.ok && stopVerdicts[outcome.value[0] ?? 0]) || 'wait');
     });
   }
 
@@ -475,14 +477,14 @@ const failures = { disconnected, timeout: tooSlow, stopped: disconnected };
 
 /**
  * Adjusts the outcome of a request that was repeated after a change of leader. The former leader
- * may have committed some steps of the request, so an error that says that nothing was done for
- * lack of a leader becomes a timeout.
+ * may have committed some steps of the request, so an error that says that nothing was done
+ * becomes a timeout.
  */
 function afterHandOver<T>(method: LeaderMethod, outcome: Outcome<T>): Outcome<T> {
   const hasSteps = method === 'drain' || method === 'leave' || method === 'removeMember';
   if (outcome.ok || !hasSteps) return outcome;
   const { code, message } = outcome.error;
-  if (code !== 'NO_LEADER' && code !== 'NOT_LEADER') return outcome;
+  if (code !== 'NO_LEADER' && code !== 'NOT_LEADER' && code !== 'STOPPING') return outcome;
   const error = {
     code: 'TIMEOUT',
     message: `the change may still take effect (${message})`,

@@ -65,7 +65,7 @@ import { SelfReport, type SelfReportDeps } from '../gossip/self-report.ts';
 import { CatchUp } from '../join/catch-up.ts';
 import { ActivePolicy } from '../membership/active-policy.ts';
 import { type ClusterReplica, MembershipRunner } from '../membership/membership-runner.ts';
-import { OrderlyStop } from '../membership/orderly-stop.ts';
+import { type HandoverCaller, OrderlyStop } from '../membership/orderly-stop.ts';
 import type { MembershipPolicy } from '../membership/planner/policy.ts';
 import { Messenger } from '../messages/messenger.ts';
 import { Control, type ControlDeps } from '../operator/control.ts';
@@ -96,6 +96,8 @@ export interface ClusterNodeOptions extends Omit<ClusterFormationOptions, 'seeds
    * @default 'any'
    */
   readonly role?: ServerRole;
+  /** Whether this server's disk is not expected to come back after a stop. @default false */
+  readonly leavesOnStop?: boolean;
   /** The addresses of peers that were saved before this start. */
   readonly addressBook: readonly PeerAddresses[];
   /**
@@ -216,8 +218,8 @@ export class ClusterNode {
     const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
     this.#peers = new Peers(self, options.addressBook, { transport, clock, log, save });
     const peers = this.#peers;
-    const { zone = null, host = null, role = 'any' } = options;
-    const reported = { ...self, zone, host, role };
+    const { zone = null, host = null, role = 'any', leavesOnStop } = options;
+    const reported = { ...self, zone, host, role, leavesOnStop };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
     const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
     this.#gossip = new Gossip(reported, { ...world, changed: () => this.roster.changed() });
@@ -249,7 +251,7 @@ export class ClusterNode {
     const serving = (): Outcome<ClusterReplica> => this.#serving();
     this.#changes = new ChangeNotifier({ clock, serving });
     this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
-    this.#handover = new OrderlyStop({ clock, transport, gossip, control: this.#control, replica });
+    this.#handover = new OrderlyStop({ ...world, gossip, control: this.#control, replica });
     this.api = this.#makeApi();
   }
 
@@ -331,10 +333,9 @@ export class ClusterNode {
   }
 
   /** Gives away this server's leadership and vote before it stops, as far as possible, and then
-   * calls `done`. The caller limits the time, and then calls `stop`.
-   * @param leaves whether the server also gives up its membership */
-  handOver(leaves: boolean, done: () => void): void {
-    if (this.#removedAt === null) this.#handover.begin(leaves, done);
+   * calls `done`. The caller limits the time, and then calls `stop`. */
+  handOver(caller: HandoverCaller, done: () => void): void {
+    if (this.#removedAt === null) this.#handover.begin(caller, done);
     else done();
   }
 

@@ -103,7 +103,7 @@ function statusOfMember(own: ClusterReplica, sources: StatusSources): ClusterSta
     appliedIndex: core.applied,
     lastIndex: core.lastIndex,
     lastTerm: core.lastTerm,
-    ...tolerances(core, members),
+    ...tolerances(core, members, sources.gossip),
     joint: core.votersOutgoing.length > 0,
     configurationIndex: core.configurationIndex,
     machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
@@ -241,18 +241,22 @@ export function backupStatus(
 function tolerances(
   { configuration, votersOutgoing }: CoreStatus,
   members: readonly MemberStatus[],
+  gossip: RecordSource,
 ): Pick<ClusterStatus, 'faultTolerance' | 'hostTolerance' | 'zoneTolerance'> {
-  const working = members.filter(({ health, problem, drained, disk }) => {
-    return health === 'alive' && problem === null && !drained && disk !== 'full';
+  const working = members.flatMap(({ memberId: id, peerId, zone, host, ...member }) => {
+    const { phase = 'running', unlinked = [] } = gossip.record(peerId) ?? {};
+    const isWell = member.health === 'alive' && member.problem === null && member.disk !== 'full';
+    const stays = !member.drained && phase === 'running';
+    return isWell && stays ? { id, zone, host: host ?? peerId, unlinked } : [];
   });
   const all = [configuration.voters, votersOutgoing]
     .filter((set) => set.length > 0)
-    .map((set) => {
-      const locations = working
-        .filter(({ memberId }) => set.includes(memberId))
-        .map(({ zone, host, peerId }) => ({ zone, host: host ?? peerId }));
-      return toleranceOf(locations, set.length);
-    });
+    .map((set) =>
+      toleranceOf(
+        working.filter(({ id }) => set.includes(id)),
+        set.length,
+      ),
+    );
   const least = (kind: keyof (typeof all)[number]): number =>
     Math.max(0, Math.min(...all.map((tolerance) => tolerance[kind])));
   return {

@@ -45,6 +45,14 @@ export function onChange(state: CoreState, request: Extract<Input, { type: 'chan
   broadcast(state, leading);
 }
 
+/** Appends the no-op that shows which members run, before the voters are changed. */
+export function onProbe(state: CoreState): void {
+  const { leading } = state;
+  if (leading === null) return;
+  appendAsLeader(state, leading, [ownEntry(state, null)]);
+  broadcast(state, leading);
+}
+
 /**
  * Returns a learner that is to be promoted although the log entry that added it is not on its disk
  * yet; null if there is none. Such a learner grants no vote. If the leader failed in the joint

@@ -16,8 +16,8 @@ import { type Entry, type MemberId, noMember, type Term } from '../types.ts';
 const noData = new Uint8Array(0);
 
 /**
- * Creates an entry that the leader appends by itself: the no-op at the start of its term, or a
- * configuration.
+ * Creates an entry that the leader appends by itself: the no-op at the start of its term, a
+ * probe, or a configuration.
  * @param timeMillis the entry's timestamp. @default that of the last entry, because the core has no
  * clock
  */

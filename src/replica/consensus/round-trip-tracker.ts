@@ -5,7 +5,7 @@
  */
 
 import { majority } from '../../raft/configuration/quorum.ts';
-import type { Configuration } from '../../raft/types.ts';
+import type { Configuration, MemberId, MemberInfo } from '../../raft/types.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
 import type { PartDeps } from '../part-deps.ts';
 import type { Driver } from './driver.ts';
@@ -33,14 +33,17 @@ export interface VoterLinks {
   /** The round trip to the nearest majority, milliseconds. Null: this server does not vote, or has
    * no links to a majority. */
   readonly majorityMillis: number | null;
-  /** The number of voters to which this server has no link; 0 if this server is no voter. */
-  readonly unlinkedVoters: number;
+  /** The members to which this server has no link: the voters, and then the others from the newest
+   * on. Empty if this server is no voter, because only voters link to all members. */
+  readonly unlinked: readonly MemberId[];
 }
 
 export class RoundTripTracker {
   readonly #tickMillis: number;
   readonly #deps: RoundTripTrackerDeps;
   #voters: readonly PeerId[] = [];
+  /** The other members, in the order of `VoterLinks.unlinked`; none if this server is no voter. */
+  #others: readonly MemberInfo[] = [];
   #isVoter = false;
   #ticks = 0;
   /** When the round trip to a majority was last checked, and when it was last short; monotonic
@@ -54,11 +57,12 @@ export class RoundTripTracker {
   }
 
   configured({ members, voters, votersOutgoing }: Configuration): void {
-    const all = members
-      .filter(({ id }) => voters.includes(id) || votersOutgoing.includes(id))
-      .map(({ peerId }) => peerId);
-    this.#voters = all.filter((peer) => peer !== this.#deps.transport.self);
-    this.#isVoter = all.length > this.#voters.length;
+    const votes = ({ id }: MemberInfo) => voters.includes(id) || votersOutgoing.includes(id);
+    const others = members.filter(({ peerId }) => peerId !== this.#deps.transport.self);
+    this.#voters = others.filter(votes).map(({ peerId }) => peerId);
+    this.#isVoter = members.filter(votes).length > this.#voters.length;
+    const learners = others.filter((member) => !votes(member)).reverse();
+    this.#others = this.#isVoter ? [...others.filter(votes), ...learners] : [];
   }
 
   /** Measures how well this server reaches the voters now. */
@@ -69,7 +73,7 @@ export class RoundTripTracker {
     const ofMajority = times.sort((a, b) => a - b)[majority(this.#voters.length + 1) - 1];
     return {
       majorityMillis: this.#isVoter ? (ofMajority ?? null) : null,
-      unlinkedVoters: this.#isVoter ? this.#voters.length - linked.length : 0,
+      unlinked: this.#others.flatMap(({ id, peerId }) => (transport.isLinked(peerId) ? [] : id)),
     };
   }
 

@@ -101,7 +101,7 @@ export class SnapshotReceiver {
   /** How many parts of snapshots were dropped because too many bytes waited for the disk. */
   #overflows = 0;
   #acceptedIndex: Index = 0;
-  /** True if a snapshot did not fit on the disk, and this server has not caught up since. */
+  /** True if a snapshot did not fit on the disk, and no part of one has been written since. */
   #lacksSpace = false;
   /** True once a store's file has failed. Rows need less space on both disks, and no other process
    * to verify them. */
@@ -329,6 +329,8 @@ export class SnapshotReceiver {
   }
 
   #written(receiving: Receiving, end: TransferPosition, bytes: number): void {
+    // The disk has room again. A server that still said otherwise would be evicted in mid-transfer.
+    if (bytes > 0) this.#lacksSpace = false;
     receiving.taken = end;
     receiving.progress.moved(end, bytes);
     this.#acknowledge(receiving);

@@ -7,7 +7,6 @@
 import { QuorateError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { backgroundClock } from '../../base/node-clock.ts';
-import { handOverMillisMax } from '../../cluster/membership/orderly-stop.ts';
 import { readInTime } from '../auth/watched-files.ts';
 import { type StartedServer, startServer } from '../server.ts';
 import {
@@ -155,24 +154,20 @@ function abandonStart(log: ProcessLog): never {
 /** Makes the signal handler of a running server. The first signal stops the server in order, within
  * a time limit. A second signal ends the handover. */
 function stopper(server: StartedServer, log: ProcessLog): () => void {
-  const exitAfter = (stopMillisMax: number): void => {
+  const exitSoon = (): void => {
     const late = setTimeout(() => {
-      log.error({ stopMillisMax }, 'the shutdown took too long; exiting now');
+      log.error({ closeMillisMax }, 'the shutdown took too long; exiting now');
       quit(log, 1);
-    }, stopMillisMax);
+    }, closeMillisMax);
     late.unref();
   };
   let firstAt: number | null = null;
   return () => {
     if (firstAt === null) {
       log.info({}, 'stopping');
-      exitAfter(handOverMillisMax + closeMillisMax);
-      void server.stop();
+      void Promise.race([server.stop(), server.timeUp]).then(exitSoon);
       firstAt = performance.now();
-    } else if (performance.now() - firstAt > echoMillisMax) {
-      exitAfter(closeMillisMax);
-      server.hurry();
-    }
+    } else if (performance.now() - firstAt > echoMillisMax) server.hurry();
   };
 }
 

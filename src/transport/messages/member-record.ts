@@ -30,6 +30,9 @@ export const localHealthMax = 8;
  * members. */
 export const standbysMax = 64;
 
+/** The most members that a record lists as without a link. */
+export const unlinkedMax = 16;
+
 const standbys = v.object({ term: positive, ids: list(positive, standbysMax) });
 
 /** The member ids of the standbys (learners that have caught up and can replace a voter), as the
@@ -81,8 +84,8 @@ export const memberRecord = v.object({
   /** Roughly the server's round-trip time to a majority of the voters, milliseconds.
    * @default the server does not vote, or has not measured yet */
   majorityMillis: v.optional(counter),
-  /** The number of voters to which the server has no link. */
-  unlinkedVoters: counter,
+  /** The members to which the server has no link, the voters first. Empty unless it votes. */
+  unlinked: list(positive, unlinkedMax),
   /** How late the server's event loop runs, milliseconds. */
   loopDelayMillis: cappedAt(loopDelayMillisMax),
   /** The server's estimate of its own health, as in Lifeguard: from 0 (healthy) to
@@ -121,6 +124,8 @@ export const memberRecord = v.object({
   settings: v.optional(line(settingsBytesMax)),
   /** `stopping`: the server gives its vote away before it exits. `leaving`: its membership too. */
   phase: v.optional(v.picklist(['running', 'stopping', 'leaving']), 'running'),
+  /** Whether the server's disk is not expected to come back after a stop. @default it is */
+  leavesOnStop: v.optional(v.boolean()),
   /** What the server's program or operator says about it. @default no tags */
   tags: v.optional(v.custom<Tags>((tags) => whyNoTags(tags as Tags) === null, 'are not valid')),
   /** True in the last record before a normal exit. */

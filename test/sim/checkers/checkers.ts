@@ -132,7 +132,7 @@ export class Checkers implements Watcher {
     this.configurations = new ConfigurationChecker(marks);
     this.configurations.committed(base.index, base.configuration);
     this.#maintenance = new MaintenanceChecker(marks, deps.placeOf);
-    this.#stops = new StopChecker(marks);
+    this.#stops = new StopChecker(marks, deps.placeOf);
     this.#recovery = new RecoveryChecker(marks, committed);
   }
 
@@ -173,9 +173,9 @@ export class Checkers implements Watcher {
     this.check(() => this.#maintenance.mayStop(this.#current() as TrackedMember, named, zone));
   }
 
-  released(member: MemberId, isReplaceable: boolean): void {
+  released(member: MemberId, standbys: readonly MemberId[]): void {
     const leader = this.#current();
-    if (leader !== null) this.check(() => this.#stops.released(leader, member, isReplaceable));
+    if (leader !== null) this.check(() => this.#stops.released(leader, member, standbys));
   }
 
   planned(changes: readonly MemberChange[]): void {

@@ -41,8 +41,8 @@ export interface Watcher {
   /** A leader answers that these members, and those of a zone, can stop. */
   mayStop(named: readonly MemberId[], zone: string): void;
   /** A leader lets a stopping member exit.
-   * @param isReplaceable whether the leader has a standby, and a majority without the member */
-  released(member: MemberId, isReplaceable: boolean): void;
+   * @param standbys none if there is no majority without the member */
+  released(member: MemberId, standbys: readonly MemberId[]): void;
   /** A leader has planned a change of the membership. */
   planned(changes: readonly MemberChange[]): void;
   /** A server took a rare path that it does not report. */
@@ -64,7 +64,7 @@ export function watch(who: Watcher | null): void {
 }
 
 function installMaintenance(): void {
-  const { drain, canStop, mayExit } = MembershipRunner.prototype;
+  const { drain, canStop, askToExit } = MembershipRunner.prototype;
   MembershipRunner.prototype.drain = function (this: MembershipRunner, member, answer): void {
     drain.call(this, member, (outcome) => {
       if (outcome.ok) watcher?.drained(member);
@@ -76,11 +76,12 @@ function installMaintenance(): void {
     if (outcome.ok && outcome.value.canStop) watcher?.mayStop(named, zone);
     return outcome;
   };
-  MembershipRunner.prototype.mayExit = function (this: MembershipRunner, member, waitedMillis) {
-    if (!mayExit.call(this, member, waitedMillis)) return false;
+  MembershipRunner.prototype.askToExit = function (this: MembershipRunner, member, waitedMillis) {
+    const verdict = askToExit.call(this, member, waitedMillis);
+    if (verdict !== 'exit') return verdict;
     const others = canStop.call(this, [member], '');
-    watcher?.released(member, others.ok && others.value.canStop && this.standbys().length > 0);
-    return true;
+    watcher?.released(member, others.ok && others.value.canStop ? this.standbys() : []);
+    return verdict;
   };
   const { change } = Driver.prototype;
   Driver.prototype.change = function (this: Driver, request): void {

@@ -1,21 +1,24 @@
 /**
  * The promises to a server that stops in order. When a leader lets the server exit, no change of
  * voters is open. The server has no vote then, unless no standby could take it or the others are no
- * majority. That leader gives the server no vote until one of the two has started again.
+ * majority. A lasting disk needs a standby with such a disk. That leader gives the server no vote until one of the two has started again.
  */
 
 import type { MemberChange, MemberId } from '../../../src/raft/types.ts';
 import type { Marks } from '../marks.ts';
+import type { Place } from '../zones.ts';
 import type { TrackedMember } from './tracked-member.ts';
 import { demand } from './violation.ts';
 
 /** Checks the ends of handovers, and the promotions after them. */
 export class StopChecker {
   readonly #marks: Marks;
+  readonly #placeOf: (name: string) => Place | undefined;
   /** The leader that has let each member exit. */
   readonly #releasedBy = new Map<MemberId, MemberId>();
 
-  constructor(marks: Marks) {
+  constructor(marks: Marks, placeOf: (name: string) => Place | undefined) {
+    this.#placeOf = placeOf;
     this.#marks = marks;
   }
 
@@ -27,9 +30,12 @@ export class StopChecker {
   }
 
   /** A leader lets a member exit.
-   * @param isReplaceable whether the leader has a standby, and a majority without the member */
-  released(leader: TrackedMember, member: MemberId, isReplaceable: boolean): void {
-    const { voters, votersOutgoing } = leader.configuration;
+   * @param standbys none if there is no majority without the member */
+  released(leader: TrackedMember, member: MemberId, standbys: readonly MemberId[]): void {
+    const { voters, votersOutgoing, members } = leader.configuration;
+    const isLasting = (of: MemberId): boolean =>
+      members.some(({ id, name }) => id === of && !this.#placeOf(name)?.leavesOnStop);
+    const isReplaceable = standbys.some((id) => isLasting(id) || !isLasting(member));
     const isSettled = votersOutgoing.length === 0 && leader.commit >= leader.configurationIndex;
     demand(isSettled, () => `member ${member} may exit during a change of the membership`);
     const votes = voters.includes(member);

@@ -149,6 +149,11 @@ export class SimServer {
     this.#deps = deps;
   }
 
+  /** Whether the server has begun to stop. */
+  get isStopping(): boolean {
+    return this.#stopping;
+  }
+
   start(): void {
     const checked = this.#checked();
     loadIdentity(checked, (error, identity) => {
@@ -180,14 +185,18 @@ export class SimServer {
         (error: unknown) => this.#fail(String(error)),
       );
     };
-    const late = this.#deps.process.after(handOverMillisMax, next);
-    node.handOver(leaves, next);
+    let late = this.#deps.process.after(handOverMillisMax, next);
+    const extend = (): void => {
+      late.cancel();
+      late = this.#deps.process.after(handOverMillisMax, next);
+    };
+    node.handOver({ leave: leaves, extend }, next);
   }
 
   /** Hands over as for a stop, but keeps running. */
   handOver(done: () => void): void {
     const { process } = this.#deps;
-    process.after(0, () => this.#node?.handOver(false, done));
+    process.after(0, () => this.#node?.handOver({ leave: false, extend: () => {} }, done));
   }
 
   /** As in server.ts: it ends in order, after its directory is marked. The repair needs that. */

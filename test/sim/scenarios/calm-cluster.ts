@@ -21,10 +21,16 @@ const waitLimitMillis = 240_000;
 /** The value of every write. */
 const value = new Uint8Array(256);
 
-/** Runs `script` when all servers of the swarm vote. Call it `inMacroTask`. */
-export function withCluster<T>(swarm: Swarm, seed: number, script: (cluster: CalmCluster) => T): T {
+/** Runs `script` when all servers of the swarm vote. Call it `inMacroTask`.
+ * @param traceLines how many of the last events a failure prints */
+export function withCluster<T>(
+  swarm: Swarm,
+  seed: number,
+  script: (cluster: CalmCluster) => T,
+  traceLines = 0,
+): T {
   const { servers } = swarm;
-  const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
+  const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines };
   const world = new World(options, { ...swarm, clients: 0 });
   watch(world.checkers);
   try {
@@ -32,6 +38,9 @@ export function withCluster<T>(swarm: Swarm, seed: number, script: (cluster: Cal
     const cluster = new CalmCluster(world);
     cluster.grow(0, 'any');
     return script(cluster);
+  } catch (error) {
+    if (traceLines > 0) console.log(world.trace.lines.join('\n'));
+    throw error;
   } finally {
     watch(null);
   }

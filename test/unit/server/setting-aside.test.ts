@@ -254,7 +254,7 @@ function stage(faults: readonly (string | null)[] = []): Stage {
   return { supervisor, built, story, moved: () => moved(), fatal: died };
 }
 
-const handover = { leave: false, timeUp: Promise.resolve() };
+const handover = { leave: false, extend: () => {}, timeUp: Promise.resolve() };
 const evicted: ServerRunEnd = { reason: 'evicted', message: 'evicted', others: ['there:1'] };
 const wrong: ServerRunEnd = { ...evicted, reason: 'damaged', message: 'its state is wrong' };
 

@@ -1,16 +1,15 @@
 /**
- * Evicts learners that are long dead, stuck, or replaced by a new server of their name, and members
- * whose disk is full of data that the cluster has deleted.
+ * Removes learners that wish to leave. Evicts learners that are long dead, stuck, or replaced by a
+ * new server of their name, and members whose disk is full of data that the cluster has deleted.
  *
- * Invariants: a voter is never evicted; it becomes a learner first. While half of the voters or
- * more look dead, nobody is. An evicted server that comes back joins again by itself; the reason
- * says that it may. Source: docs/adr/0009 and 0016.
+ * Invariants: a voter is never removed; it becomes a learner first. While half of the voters or
+ * more look dead, nobody is evicted. An evicted server that comes back joins again by itself; the
+ * reason says that it may. Source: docs/adr/0009 and 0016.
  */
 
 import { formatDuration } from '../../../base/text/units.ts';
 import type { MemberId } from '../../../raft/types.ts';
 import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
-import { planLeave } from './leaving.ts';
 import {
   deathText,
   hasSuccessor,
@@ -20,9 +19,27 @@ import {
   isUp,
   problemOf,
   whyPaused,
+  wishOf,
 } from './member-health.ts';
-import { nameOf, type Plan, type PlannerInput, rest } from './plan.ts';
-import { checked } from './quorums.ts';
+import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.ts';
+import { removing } from './quorums.ts';
+import { acceptRemoval } from './requests.ts';
+import { placeVoters } from './voters.ts';
+
+/** The most members that one change removes. The reason names them, and its length is limited. */
+const removedMax = 7;
+
+/** Plans the removal of learners that wish to leave for the same reason; null: none wishes that. */
+export function removeLeavers(input: PlannerInput): Plan | null {
+  const { configuration, removals } = input;
+  const leaving = configuration.learners.filter((id) => wishOf(input, id) === 'leave');
+  if (leaving.length === 0) return null;
+  const requested = removals.find(({ member }) => leaving.includes(member));
+  const ids = requested === undefined ? leaving.slice(0, removedMax) : [requested.member];
+  const atStop = ids.length === 1 ? 'leaves as it stops' : 'leave as they stop';
+  const reason = `${namesOf(configuration, ids)} ${requested?.why ?? atStop}`;
+  return removing(input, ids, requested?.mayRejoin === false ? reason : evictionReason(reason));
+}
 
 /** Plans the eviction of one learner that is dead or stuck; null: no learner is to be evicted. */
 export function evictLearner(input: PlannerInput): Plan | null {
@@ -39,7 +56,7 @@ export function evictLearner(input: PlannerInput): Plan | null {
   let why = `has made no progress for ${stuckAfter}`;
   if (gone !== undefined) why = `has been dead ${deathText(input, id)}`;
   if (replaced !== undefined) why = `has a successor with its name, and ${why}`;
-  return checked(input, [{ op: 'remove', id }], evictionReason(`${name} evicted: it ${why}`));
+  return removing(input, [id], evictionReason(`${name} evicted: it ${why}`));
 }
 
 /**
@@ -60,9 +77,9 @@ export function evictFull(input: PlannerInput): Plan | null {
   const frozen = whyPaused(input);
   if (frozen !== null) return rest(frozen);
   const why = 'evicted: its disk is full of data that the cluster has deleted';
-  const step = planLeave(input, { member: member.id, why, force: true });
-  if (step.kind === 'change') return { ...step, reason: evictionReason(step.reason) };
-  return step.kind === 'rest' ? step : null;
+  const step = acceptRemoval(input, { member: member.id, why, force: true, mayRejoin: true });
+  if (step.kind !== 'accepted') return rest(step.rule);
+  return removeLeavers(step.input) ?? placeVoters(step.input);
 }
 
 /** Whether a member answers the leader, but its log has not grown for `stuckAfterMillis`. */

@@ -5,14 +5,14 @@
 
 import type { PlanReport, QuorumReport } from '../../../proto/client/client-messages.ts';
 import type { MemberChange, MemberId } from '../../../raft/types.ts';
-import { successorOf } from './leadership.ts';
-import { planLeave } from './leaving.ts';
-import { isUp, sharedNames, symptomsOf } from './member-health.ts';
-import { nameOf, namesOf, type Plan, type PlannerInput } from './plan.ts';
+import { isUp, locationOf, sharedNames, symptomsOf } from './member-health.ts';
+import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.ts';
 import { plan } from './planner.ts';
-import { sureOf, votersAfter } from './quorums.ts';
-import { tolerated } from './tolerance.ts';
+import { votersAfter } from './quorums.ts';
+import { acceptRemoval } from './requests.ts';
+import { toleranceOf, tolerated } from './tolerance.ts';
 import { failureOf, survivalOf } from './voter-reasons.ts';
+import { nextVoters } from './voters.ts';
 
 /** The Raft term and the configuration that a plan belongs to. */
 export interface PlanContext {
@@ -29,14 +29,13 @@ export function explainPlan(
 ): Omit<PlanReport, 'lags' | 'removals'> {
   const { configuration } = input;
   const { term, configurationIndex, busy } = context;
-  const made: Plan = busy === null ? plan(input) : { kind: 'rest', rule: busy };
+  const made: Plan = busy === null ? plan(input) : rest(busy);
   const changes = made.kind === 'change' ? made.changes : [];
   const isJoint = configuration.votersOutgoing.length > 0;
   const now = isJoint ? configuration.votersOutgoing : configuration.voters;
   const next = isJoint ? configuration.voters : votersAfter(configuration, changes);
   const isChanging = isJoint || next.join() !== now.join();
-  const old = quorumOf(input, now, (id) => isUp(input, id));
-  const sure = new Set(isJoint ? next.filter((id) => isUp(input, id)) : sureOf(input, next));
+  const [old, after] = [quorumOf(input, now), quorumOf(input, next)];
   return {
     leader: nameOf(configuration, input.leader),
     term,
@@ -49,27 +48,25 @@ export function explainPlan(
         ? [`make ${nameOf(configuration, made.to)} the leader`]
         : stepsOf(input, changes),
     now: old,
-    during: isChanging ? { old, next: quorumOf(input, next, (id) => sure.has(id)) } : null,
-    after: isChanging ? quorumOf(input, next, (id) => isUp(input, id)) : null,
+    during: isChanging ? { old, next: after } : null,
+    after: isChanging ? after : null,
   };
 }
 
-/** Explains what the removal of each voter would do. A leader hands over before it is removed, so
- * its own removal is planned as its successor would plan it. */
+/** Explains what the removal of each voter would do. */
 export function explainRemovals(input: PlannerInput): PlanReport['removals'] {
   const { configuration } = input;
-  const other = successorOf(input) ?? configuration.voters.find((id) => id !== input.leader);
   return configuration.voters.map((member) => {
-    const leader = member === input.leader ? (other ?? member) : input.leader;
-    const step = planLeave({ ...input, leader }, { member, why: 'is removed', force: false });
-    const none = { memberId: member, outcome: step.kind, reason: '', successor: '', after: null };
-    if (step.kind !== 'change') return { ...none, reason: 'rule' in step ? step.rule : '' };
-    const voters = votersAfter(configuration, step.changes);
-    const successor = namesOf(
-      configuration,
-      voters.filter((id) => !configuration.voters.includes(id)),
-    );
-    return { ...none, successor, after: quorumOf(input, voters, (id) => isUp(input, id)) };
+    const none = { memberId: member, reason: '', successor: '', after: null };
+    if (configuration.votersOutgoing.length > 0) {
+      return { ...none, outcome: 'wait', reason: 'a membership change is in progress' };
+    }
+    const step = acceptRemoval(input, { member, why: '', force: false, mayRejoin: false });
+    if (step.kind !== 'accepted') return { ...none, outcome: step.kind, reason: step.rule };
+    const { ids } = nextVoters(step.input);
+    const promoted = ids.filter((id) => !configuration.voters.includes(id));
+    const successor = namesOf(configuration, promoted);
+    return { ...none, outcome: 'change', successor, after: quorumOf(input, ids) };
   });
 }
 
@@ -87,24 +84,21 @@ function evidenceOf(input: PlannerInput): readonly string[] {
   return [...lines, ...sharedNames(input)];
 }
 
-function quorumOf(
-  input: PlannerInput,
-  voters: readonly MemberId[],
-  counts: (id: MemberId) => boolean,
-): QuorumReport {
+function quorumOf(input: PlannerInput, voters: readonly MemberId[]): QuorumReport {
   const names = (ids: readonly MemberId[]): readonly string[] =>
     ids.map((id) => nameOf(input.configuration, id));
-  const live = voters.filter(counts);
+  const live = voters.filter((id) => isUp(input, id));
   // Drained and unhealthy voters still vote, but do not count towards the failures that the cluster
   // tolerates.
   const working = live.filter((id) => failureOf(input, id) === null);
-  const reliable = Math.max(0, tolerated(working.length, voters.length));
+  const locations = working.map((id) => locationOf(input, id));
+  const reliable = Math.max(0, toleranceOf(locations, voters.length).servers);
   return {
     voters: names(voters),
     alive: names(live),
     majority: Math.floor(voters.length / 2) + 1,
     tolerates: Math.min(reliable, tolerated(live.length, voters.length)),
-    survives: survivalOf(input, voters, counts),
+    survives: survivalOf(input, voters),
   };
 }
 
@@ -119,9 +113,9 @@ function stepsOf(input: PlannerInput, changes: readonly MemberChange[]): readonl
     if (change.op !== 'remove' && change.op !== 'demote') continue;
     const name = nameOf(configuration, change.id);
     const successor = configuration.voters.includes(change.id) ? coming.shift() : undefined;
-    const rest = change.op === 'remove' ? `remove ${name}` : `make ${name} a learner`;
-    if (successor === undefined) lines.push(rest);
-    else lines.push(`replace ${name} by ${nameOf(configuration, successor)}: ${rest}`);
+    const going = change.op === 'remove' ? `remove ${name}` : `make ${name} a learner`;
+    if (successor === undefined) lines.push(going);
+    else lines.push(`replace ${name} by ${nameOf(configuration, successor)}: ${going}`);
   }
   for (const id of coming) lines.push(`promote ${nameOf(configuration, id)}`);
   return lines;

@@ -17,6 +17,7 @@ import {
   isStable,
   isStopping,
   isUp,
+  missingLinksOf,
   problemOf,
 } from './member-health.ts';
 import { bestOf } from './placement.ts';
@@ -136,13 +137,6 @@ export function successorOf(
   );
 }
 
-/** Whether the best successor is less fit to lead than the leader, and so would give the leadership
- * back at once. */
-export function isFittestLeader(input: PlannerInput): boolean {
-  const next = successorOf(input);
-  return next !== undefined && obstacleOf(input, next) > obstacleOf(input, input.leader);
-}
-
 /** Plans a leadership transfer to the best voter in `among`, unless that voter is less fit to lead
  * than the leader. */
 export function transferTo(input: PlannerInput, among: readonly MemberId[], why: string): Plan {
@@ -182,16 +176,16 @@ export function placeLeader(input: PlannerInput, keepsVote: Test): Plan | null {
 
 /** Why this voter would be a better leader than the present leader; null: it would not. */
 function advantageOf(input: PlannerInput, id: MemberId): string | null {
-  const { configuration, leader, members, policy } = input;
+  const { configuration, leader } = input;
   const report = reportOf(input, id);
-  const unlinked = report?.unlinkedVoters ?? 0;
+  const unlinkedOf = (of: MemberId): number =>
+    configuration.voters.filter((voter) => reportOf(input, of)?.unlinked.includes(voter)).length;
+  const unlinked = unlinkedOf(id);
   const silent = configuration.voters.filter((voter) => !isUp(input, voter));
-  const cutOff = silent.filter((voter) => {
-    const view = members.get(voter);
-    return view?.update === 'alive' && view.silentForMillis >= policy.deadAfterMillis;
-  });
-  if (cutOff.length > 0 && unlinked < (reportOf(input, leader)?.unlinkedVoters ?? 0)) {
-    return `the leader has no link to ${namesOf(configuration, cutOff)}, but others have`;
+  const cutOff = missingLinksOf(input, leader).filter((other) => silent.includes(other));
+  if (cutOff.length > 0 && unlinked < unlinkedOf(leader)) {
+    const names = namesOf(configuration, [...new Set(cutOff)]);
+    return `the leader has no link to ${names}, but others have`;
   }
   if (unlinked > silent.length) return null;
   const rank = leadRankOf(input, id) - leadRankOf(input, leader);

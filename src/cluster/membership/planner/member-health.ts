@@ -1,6 +1,6 @@
 /**
- * Decides which members are ready, unhealthy or dead, and whether the leader may act on these
- * verdicts.
+ * Decides what each member wishes, which members are ready, unhealthy or dead, and whether the
+ * leader may act on these verdicts.
  *
  * Invariant: one witness alone never makes a member dead. The two witnesses, gossip and the
  * leader's own Raft contact, must agree for the whole time, so the shorter of their two durations
@@ -39,16 +39,64 @@ const slowFactor = 4;
  * server that was just admitted has created its log and answers by then. */
 const namesakeSilenceMillis = 3000;
 
+/** How long a wish waits for a member that is about to answer or catch up, milliseconds. A new
+ * leader, or a learner that was just admitted, needs a few round trips, or a second under load. */
+export const patienceMillis = 2000;
+
+/** What a member wishes for itself. A stop and a drain are wishes to have no vote. A removal, and a
+ * stop for good, are wishes to leave. */
+export function wishOf(input: PlannerInput, id: MemberId): 'stay' | 'noVote' | 'leave' {
+  const leaves = input.members.get(id)?.report?.phase === 'leaving';
+  if (leaves || input.removals.some(({ member }) => member === id)) return 'leave';
+  return isDrained(input, id) || isStopping(input, id) ? 'noVote' : 'stay';
+}
+
+/** Whether a voter wishes to lose its vote. Once a member that stays is dead, the rules for the
+ * dead take over. */
+export function hasWishes(input: PlannerInput): boolean {
+  return input.configuration.voters.some((id) => {
+    const wish = wishOf(input, id);
+    return wish === 'leave' || (wish === 'noVote' && !isDead(input, id));
+  });
+}
+
+/** Whether a member's disk is expected to come back after a stop. */
+export function isLasting(input: PlannerInput, id: MemberId): boolean {
+  return input.members.get(id)?.report?.leavesOnStop !== true && wishOf(input, id) !== 'leave';
+}
+
 /** Whether a learner may vote, has caught up, and has been healthy for long enough. */
 export function isReady(input: PlannerInput, id: MemberId): boolean {
   return isEligible(input, id) && isStable(input, id);
 }
 
-/** Whether a learner will be ready to vote after at most one more stabilisation time. */
+/** Whether a learner makes progress towards the end of the log, and could vote there. */
 export function isCatchingUp(input: PlannerInput, id: MemberId): boolean {
-  if (!isEligible(input, id) || isStable(input, id)) return false;
-  const left = waitMillisOf(input, id) - (input.members.get(id)?.healthyForMillis ?? 0);
-  return left <= input.policy.stabilisationMillis;
+  const view = unreadyViewOf(input, id);
+  const isMoving = view?.alive === true && view.stalledForMillis < input.policy.deadAfterMillis;
+  return isMoving && !isNearEnd(input, id);
+}
+
+/** One of these members that is not in service, but probably will be within `patienceMillis`. */
+export function whoIsAwaited(
+  input: PlannerInput,
+  among: Iterable<MemberId> = input.members.keys(),
+): MemberId | undefined {
+  return [...among].find((id) => {
+    const view = unreadyViewOf(input, id);
+    if (view === undefined || problemOf(input, id) !== null) return false;
+    if (view.alive) return Math.max(view.healthyForMillis, view.behindForMillis) < patienceMillis;
+    // A member without a record may have stopped before this leader joined.
+    return view.report !== null && view.silentForMillis < patienceMillis;
+  });
+}
+
+/** The view of a member that cannot be given a vote yet, although nothing lasting prevents that. */
+function unreadyViewOf(input: PlannerInput, id: MemberId): MemberView | undefined {
+  const view = input.members.get(id);
+  if (view === undefined || saysGone(view) || view.report?.disk === 'full') return undefined;
+  const isUnready = wishOf(input, id) === 'stay' && !isReplica(input, id) && !isEligible(input, id);
+  return isUnready ? view : undefined;
 }
 
 /** Whether a learner meets all conditions for a vote, apart from having been healthy for long
@@ -58,10 +106,10 @@ export function isEligible(input: PlannerInput, id: MemberId): boolean {
   return isInService(input, id);
 }
 
-/** Whether a majority may count on a member: it is healthy and has caught up, and is neither
- * drained nor stopping. */
+/** Whether a majority may count on a member: it wishes to stay, is healthy, and has caught
+ * up. */
 export function isInService(input: PlannerInput, id: MemberId): boolean {
-  if (isDrained(input, id) || isStopping(input, id)) return false;
+  if (wishOf(input, id) !== 'stay') return false;
   return hasCaughtUp(input, id) && problemOf(input, id) === null;
 }
 
@@ -166,11 +214,28 @@ export function isStopping(input: PlannerInput, id: MemberId): boolean {
   return (input.members.get(id)?.report?.phase ?? 'running') !== 'running';
 }
 
-/** The zone and the host of a member. A member that has reported no host counts as alone on its
- * host. */
+/** The zone, the host and the links of a member. A member that has reported no host counts as
+ * alone on its host. */
 export function locationOf(input: PlannerInput, id: MemberId): Location {
-  const report = input.members.get(id)?.report;
-  return { zone: report?.zone ?? null, host: report?.host ?? `member ${id}` };
+  const { zone, host, unlinked } = input.members.get(id)?.report ?? {};
+  return { id, zone: zone ?? null, host: host ?? `member ${id}`, unlinked: unlinked ?? [] };
+}
+
+/**
+ * The members to which a member has had no link for so long that votes may move for it. Only voters
+ * link to all members. So two learners that each lack a link to a voter count as unlinked: otherwise
+ * the votes would go round and round among servers behind NATs.
+ */
+export function missingLinksOf(input: PlannerInput, id: MemberId): readonly MemberId[] {
+  const { voters } = input.configuration;
+  const reportOf = (voter: MemberId): readonly MemberId[] => {
+    const { unlinkedForMillis = 0, report } = input.members.get(voter) ?? {};
+    return unlinkedForMillis >= input.policy.deadAfterMillis ? (report?.unlinked ?? []) : [];
+  };
+  const missedBy = voters.filter((voter) => reportOf(voter).includes(id));
+  if (voters.includes(id)) return [...missedBy, ...reportOf(id)];
+  const missed = missedBy.length === 0 ? [] : voters.flatMap(reportOf);
+  return [...missedBy, ...missed.filter((other) => other !== id && !voters.includes(other))];
 }
 
 /** Whether a member answers the leader now. Quorums are counted by this alone, without gossip. */

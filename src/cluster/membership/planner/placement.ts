@@ -2,24 +2,39 @@
  * Which members should vote: one order of goals, and a search of all sets of candidates for the
  * best set. The search knows nothing of time or gossip: `voters.ts` describes the members to it.
  *
- * Invariant: a step only moves towards the best set, and a set that is as good as the best set
+ * Invariant: the voters change only to a better set, and a set that is as good as the best set
  * stays. So the changes end when the members no longer change. Source: docs/adr/0010.
  */
 
-import type { MemberId } from '../../../raft/types.ts';
-import { groupSizes, type Location, toleranceOf } from './tolerance.ts';
+import { majority } from '../../../raft/configuration/quorum.ts';
+import {
+  type Domain,
+  groupSizes,
+  type Location,
+  subsets,
+  toleranceOf,
+  tolerated,
+} from './tolerance.ts';
 
 /** A voter, or a standby (a learner that has caught up) that could become a voter. */
 export interface Candidate extends Location {
-  readonly id: MemberId;
   readonly votes: boolean;
   readonly leads: boolean;
-  /** Whether the member can be counted on: it is not dead, unhealthy, drained or a read replica. It
-   * may be silent for a moment. */
+  /** Whether the member wishes to leave the cluster. */
+  readonly leaves: boolean;
+  /** Whether the member's disk is expected to be there after a stop of the whole cluster. */
+  readonly lasts: boolean;
+  /** Whether the member can be counted on: it wishes to stay, and is not dead, unhealthy or a read
+   * replica. It may be silent for a moment. */
   readonly works: boolean;
-  /** Whether the member can be counted on (`works`), answers the leader now, and does not lag. */
+  /** Whether the member answers the leader now. */
+  readonly isUp: boolean;
+  /** Whether the member answers the leader now, and does not lag. */
+  readonly stores: boolean;
+  /** Whether the member both `works` and `stores`. */
   readonly answers: boolean;
-  readonly isDead: boolean;
+  /** Whether the member is a learner that is a candidate only because a wish cannot wait. */
+  readonly isUntried: boolean;
   /** Whether the member will never work as a voter again: it is a read replica, or is dead and
    * replaced. */
   readonly isGone: boolean;
@@ -54,15 +69,22 @@ export function bestOf<T>(items: Iterable<T>, scoreOf: (item: T) => Score): T | 
   return best?.item;
 }
 
+/** How many of the voters that `counts` may be lost and leave a majority; negative: they are
+ * none. */
+export function spareOf(voters: Voters, counts: (voter: Candidate) => boolean): number {
+  return tolerated(voters.filter(counts).length, voters.length);
+}
+
 /**
- * Scores the fault tolerance of a set of voters: first whether it survives the loss of a zone, then
- * how many hosts it can lose, then how many servers.
+ * Scores the fault tolerance of a set of voters: first whether lasting disks are its majority, then
+ * whether it survives the loss of a zone, then how many hosts it can lose, then how many servers.
  * @param counted which voters count: the voters that work in the long run, or those that answer now
  */
 export function safetyOf(voters: Voters, counted: 'works' | 'answers'): Score {
   const working = voters.filter((voter) => voter[counted]);
   const { zones, hosts, servers } = toleranceOf(working, voters.length);
-  return [Math.min(zones, 1), hosts, servers];
+  const isDurable = spareOf(voters, ({ lasts }) => lasts) >= 0;
+  return [Number(isDurable), Math.min(zones, 1), hosts, servers];
 }
 
 /**
@@ -72,14 +94,16 @@ export function safetyOf(voters: Voters, counted: 'works' | 'answers'): Score {
 export function scoreOf(voters: Voters, votersNow: number): Score {
   const working = voters.filter(({ works }) => works);
   const count = (has: (voter: Candidate) => boolean): number => voters.filter(has).length;
-  const crowding = (kind: keyof Location, among: Voters = working): number =>
+  const crowding = (kind: Domain, among: Voters = working): number =>
     groupSizes(among, kind).reduce((sum, size) => sum + size * size, 0);
   return [
     ...safetyOf(voters, 'works'),
     // Among equally safe sets: drop voters that are gone for good, otherwise keep the number of
-    // voters, and spread the votes evenly over the zones.
+    // voters, prefer lasting disks and proven standbys, and spread the votes evenly over the zones.
     -count(({ isGone }) => isGone),
     -Math.abs(voters.length - votersNow),
+    count(({ lasts }) => lasts),
+    -count(({ isUntried }) => isUntried),
     -crowding('zone'),
     // Next, prefer sets with the operator's preferred leader, and with few slow disks.
     -Math.min(...working.map(({ leadRank }) => leadRank)),
@@ -96,21 +120,13 @@ export function scoreOf(voters: Voters, votersNow: number): Score {
   ];
 }
 
-/** All sets of `size` items, each in the order of `items`. */
-export function* subsets<T>(items: readonly T[], size: number): Generator<readonly T[]> {
-  if (size === 0) return yield [];
-  for (let last = size - 1; last < items.length; last++) {
-    for (const rest of subsets(items.slice(0, last), size - 1)) yield [...rest, items[last] as T];
-  }
-}
-
 /**
  * Like `subsets`, but of the sets that differ only in interchangeable candidates, yields just the
  * set with the oldest members. That leaves a few hundred of up to 11,440 sets of seven.
  */
 export function* distinctSubsets(candidates: Voters, size: number): Generator<Voters> {
   const traitsOf = (one: Candidate): string => {
-    const shared = (kind: keyof Location) =>
+    const shared = (kind: Domain) =>
       candidates.some((other) => other !== one && other[kind] === one[kind]) && [one[kind]];
     return JSON.stringify({ ...one, id: 0, zone: shared('zone'), host: shared('host') });
   };
@@ -140,23 +156,27 @@ export function shortlist(candidates: Voters, votersWanted: number): Voters {
   // After a bootstrap by very many servers, most voters are demoted before any learner gets a vote.
   const isCrowded = voters.length > searchedMax;
   const working = (isCrowded ? voters : candidates).filter(({ works }) => works);
+  const lasting = working.filter(({ lasts }) => lasts);
   const chosen = new Set([
     ...voters.filter(({ leads }) => leads || !isCrowded),
     ...(working.length < votersWanted ? voters.slice(0, votersWanted) : []),
     ...spreadOver(working, ['zone', 'host'], votersWanted + 1),
     ...spreadOver(working, ['host', 'zone'], votersWanted),
+    ...spreadOver(lasting, ['zone', 'host'], majority(votersWanted)),
   ]);
   return candidates.filter((candidate) => chosen.has(candidate));
 }
 
 /** Picks `count` candidates, each from the zone or host from which the fewest were picked
  * before. */
-function spreadOver(candidates: Voters, kinds: readonly (keyof Location)[], count: number): Voters {
+function spreadOver(candidates: Voters, kinds: readonly Domain[], count: number): Voters {
   const taken: Candidate[] = [];
   while (taken.length < Math.min(count, candidates.length)) {
     const others = candidates.filter((candidate) => !taken.includes(candidate));
     const next = bestOf(others, (one) => [
       ...kinds.map((kind) => -taken.filter((other) => other[kind] === one[kind]).length),
+      Number(one.lasts),
+      -one.unlinked.length,
       -one.leadRank,
       -Number(one.isSlow),
     ]);

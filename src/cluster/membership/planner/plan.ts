@@ -33,7 +33,8 @@ export type MemberReport = Pick<
   | 'loopDelayMillis'
   | 'localHealth'
   | 'majorityMillis'
-  | 'unlinkedVoters'
+  | 'unlinked'
+  | 'leavesOnStop'
 >;
 
 /** What the leader knows about a member, or about itself. */
@@ -51,6 +52,8 @@ export interface MemberView extends GossipStatus {
   /** For how long the member has answered, but has had a full disk or lacked the same committed
    * entry. A majority has that entry, so a load that slows all members does not count. */
   readonly behindForMillis: number;
+  /** For how long the member has reported a missing link to a member that gossip has as alive. */
+  readonly unlinkedForMillis: number;
   /** How long ago each of the member's last crashes was noticed. */
   readonly crashesAgoMillis: readonly number[];
   /** How long ago the member was found dead or unhealthy, or stopped leading, for each recent
@@ -58,6 +61,17 @@ export interface MemberView extends GossipStatus {
   readonly failuresAgoMillis: readonly number[];
   /** What the member reports about itself; null: gossip has not brought its record yet. */
   readonly report: MemberReport | null;
+}
+
+/** A request to remove a member. */
+export interface Removal {
+  readonly member: MemberId;
+  /** Who wants the removal, as a phrase that follows the name: `removed by the operator`. */
+  readonly why: string;
+  /** Allows fewer voters than the minimum. */
+  readonly force: boolean;
+  /** Whether the member may join again by itself. */
+  readonly mayRejoin: boolean;
 }
 
 /** Everything that the membership planner decides from, as the leader sees it. */
@@ -78,6 +92,8 @@ export interface PlannerInput {
   /** What the leader knows about each member. A member that is missing here is unknown: neither
    * healthy nor dead. */
   readonly members: ReadonlyMap<MemberId, MemberView>;
+  /** The removals that `acceptRemoval` has accepted. */
+  readonly removals: readonly Removal[];
   readonly policy: MembershipPolicy;
 }
 
@@ -104,6 +120,8 @@ export interface WantedTransfer {
 export interface Rest {
   readonly kind: 'rest';
   readonly rule: string;
+  /** Whether the planner only waits a moment for a member, before it meets a wish. */
+  readonly isBrief: boolean;
 }
 
 /** The planner's result: a membership change, a leadership transfer, or the rule that prevents
@@ -111,8 +129,8 @@ export interface Rest {
 export type Plan = WantedChange | WantedTransfer | Rest;
 
 /** Creates a plan that changes nothing. @param rule why no change is made */
-export function rest(rule: string): Rest {
-  return { kind: 'rest', rule };
+export function rest(rule: string, isBrief = false): Rest {
+  return { kind: 'rest', rule, isBrief };
 }
 
 /** The names of these members, separated by commas, for messages. */

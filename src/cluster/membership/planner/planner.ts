@@ -7,8 +7,9 @@
  * towards the best leader among them (leadership.ts). Source: docs/adr/0010.
  */
 
-import { evictFull, evictLearner } from './eviction.ts';
+import { evictFull, evictLearner, removeLeavers } from './eviction.ts';
 import { handOver, placeLeader } from './leadership.ts';
+import { hasWishes } from './member-health.ts';
 import { type Plan, type PlannerInput, rest } from './plan.ts';
 import { keepsVote, placeVoters } from './voters.ts';
 
@@ -16,6 +17,7 @@ import { keepsVote, placeVoters } from './voters.ts';
  * comes first. */
 const rules: readonly ((input: PlannerInput) => Plan | null)[] = [
   placeVoters,
+  removeLeavers,
   evictLearner,
   evictFull,
   (input) => placeLeader(input, keepsVote),
@@ -28,15 +30,16 @@ export function plan(input: PlannerInput): Plan {
   const urgent = handOver(input);
   if (urgent?.kind === 'transfer') return urgent;
   if (configuration.votersOutgoing.length > 0) return rest('a membership change is in progress');
-  if (input.leadingForMillis < policy.stabilisationMillis) {
-    return rest('the leader was elected only a short time ago');
-  }
-  const errors = new Set<string>();
-  for (const rule of rules) {
+  // A new leader has not observed the members for long enough to judge them. It only meets wishes.
+  const isEarly = input.leadingForMillis < policy.stabilisationMillis;
+  const ofWishes = hasWishes(input) ? [placeVoters, removeLeavers] : [removeLeavers];
+  const rests = isEarly ? [rest('the leader was elected only a short time ago')] : [];
+  for (const rule of isEarly ? ofWishes : rules) {
     const made = rule(input);
     if (made !== null && made.kind !== 'rest') return made;
-    if (made !== null) errors.add(made.rule);
+    if (made !== null) rests.push(made);
   }
-  if (urgent?.kind === 'rest') errors.add(urgent.rule);
-  return rest([...errors].join('; '));
+  if (urgent?.kind === 'rest') rests.push(urgent);
+  const isBrief = rests.some((one) => one.isBrief);
+  return rest([...new Set(rests.map(({ rule }) => rule))].join('; '), isBrief);
 }

@@ -9,6 +9,7 @@
 
 import { containerSetting, keyHistorySetting } from '../../../base/limits.ts';
 import { formatDuration, mebibyte, parseDuration, parseSize } from '../../../base/text/units.ts';
+import { votersMax } from './tolerance.ts';
 
 /** The operator's settings for the number of voters, failure handling and the leader's
  * placement. */
@@ -81,10 +82,6 @@ export const defaultPolicy: MembershipPolicy = Object.freeze({
   historyMib: keyHistorySetting.initial,
   containerMillis: containerSetting.initial,
 });
-
-/** The most voters that a policy may ask for. Each further voter costs speed and adds almost no
- * safety. */
-const votersMax = 7;
 
 /** The longest duration that a policy setting may have: 30 days, milliseconds. */
 const waitMillisMax = 30 * 24 * 3_600_000;

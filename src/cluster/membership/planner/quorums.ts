@@ -1,18 +1,16 @@
 /**
- * The quorum arithmetic of a planned change: the voters after it, and whether both quorums keep a
- * majority during it.
+ * The quorum arithmetic of a planned change or stop: the voters after it, and whether they keep a
+ * majority.
  *
- * Invariant: `checked` accepts no change that could leave the cluster without a live quorum of the
- * old or the new voters. A new voter counts as down until it has acknowledged the joint entry, so
- * no change depends on an untested server. Growing out of a single voter is the exception, because
- * no majority of three exists without a new one.
- * Source: Raft thesis 4.3; docs/adr/0004.
+ * Invariant: no change of voters depends on a server that may have died unnoticed. `hasEvidence`
+ * demands that both majorities, and every new voter, have stored an entry from after the change was
+ * wanted. Source: Raft thesis 4.3; docs/adr/0004.
  */
 
-import type { Configuration, MemberChange, MemberId } from '../../../raft/types.ts';
-import { isLagging, isUp } from './member-health.ts';
-import { type PlannerInput, type Rest, rest, type WantedChange } from './plan.ts';
-import { tolerated } from './tolerance.ts';
+import type { Configuration, Index, MemberChange, MemberId } from '../../../raft/types.ts';
+import { isDrained, isInService, isUp, locationOf } from './member-health.ts';
+import { namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.ts';
+import { toleranceOf, tolerated } from './tolerance.ts';
 
 /** The largest odd number that is at most `count`; 0 for none. */
 export function oddAtMost(count: number): number {
@@ -52,44 +50,63 @@ export function votersAfter(
   return [...after];
 }
 
-/** The voters in `wanted` that are sure to answer during a change. A newly promoted voter is not,
- * unless the cluster grows from a single voter. */
-export function sureOf(input: PlannerInput, wanted: readonly MemberId[]): readonly MemberId[] {
+/** Whether a change to the voters `next` may be proposed.
+ * @param probe an entry that the leader has appended since it began to want this change */
+export function hasEvidence(input: PlannerInput, next: readonly MemberId[], probe: Index): boolean {
   const { voters } = input.configuration;
-  return wanted.filter((id) => {
-    const isJoiningServer = !voters.includes(id);
-    return isUp(input, id) && (voters.length === 1 || !isJoiningServer);
-  });
+  const hasStored = (id: MemberId): boolean => (input.members.get(id)?.matchIndex ?? 0) >= probe;
+  return (
+    next.every((id) => voters.includes(id) || hasStored(id)) &&
+    [voters, next].every((ids) => tolerated(ids.filter(hasStored).length, ids.length) >= 0)
+  );
 }
 
-/** Why the old or the new voters would have no live majority during a change; null: both have a
- * majority. */
-export function quorumError(input: PlannerInput, changes: readonly MemberChange[]): string | null {
-  const old = input.configuration.voters;
-  const liveOld = old.filter((id) => isUp(input, id)).length;
-  if (tolerated(liveOld, old.length) < 0) {
-    return `only ${liveOld} of ${old.length} voters respond`;
-  }
-  const wanted = votersAfter(input.configuration, changes);
-  const sure = sureOf(input, wanted).length;
-  if (tolerated(sure, wanted.length) < 0) {
-    return `only ${sure} of the ${wanted.length} voters after the change are sure to respond`;
-  }
-  const storing = (ids: readonly MemberId[]): number =>
-    ids.filter((id) => isUp(input, id) && !isLagging(input, id)).length;
-  if (tolerated(storing(old), old.length) >= 0 && tolerated(storing(wanted), wanted.length) < 0) {
-    return `only ${storing(wanted)} of the ${wanted.length} voters after the change store entries`;
-  }
-  return null;
+/** Why the present voters could not commit a change; null: a majority of them responds. */
+export function whyNoQuorum(input: PlannerInput): string | null {
+  const { voters } = input.configuration;
+  const up = voters.filter((id) => isUp(input, id)).length;
+  return tolerated(up, voters.length) < 0 ? `only ${up} of ${voters.length} voters respond` : null;
 }
 
-/** Returns the change as a plan if both the old and the new voters keep a live majority; otherwise
- * the rule that rejects the change. */
-export function checked(
+/** Plans to remove members that have no vote. */
+export function removing(
   input: PlannerInput,
-  changes: readonly MemberChange[],
+  learners: readonly MemberId[],
   reason: string,
 ): WantedChange | Rest {
-  const error = quorumError(input, changes);
-  return error === null ? { kind: 'change', changes, reason } : rest(error);
+  const error = whyNoQuorum(input);
+  if (error !== null) return rest(error);
+  return { kind: 'change', changes: learners.map((id) => ({ op: 'remove', id })), reason };
+}
+
+/** Why these members must not stop now; null: a majority of the old and of the new voters would
+ * remain. Drained and stopping voters count as stopped. */
+export function whyNotStop(input: PlannerInput, stopping: readonly MemberId[]): string | null {
+  const { voters, votersOutgoing } = input.configuration;
+  const errorOf = (ids: readonly MemberId[]): string | null =>
+    ids.some((id) => stopping.includes(id)) ? whyNoMajority(input, ids, stopping) : null;
+  return errorOf(voters) ?? errorOf(votersOutgoing);
+}
+
+/** Why those of `voters` that are in service and not `stopping` are no majority; null: they are. */
+export function whyNoMajority(
+  input: PlannerInput,
+  voters: readonly MemberId[],
+  stopping: readonly MemberId[] = [],
+): string | null {
+  const others = voters.filter((id) => !stopping.includes(id));
+  const left = others.filter((id) => isInService(input, id));
+  const locations = left.map((id) => locationOf(input, id));
+  if (toleranceOf(locations, voters.length).servers >= 0) return null;
+  const names = (ids: readonly MemberId[]): string => namesOf(input.configuration, ids);
+  if (tolerated(left.length, voters.length) >= 0) {
+    return `${names(left)} would be left, but no majority of them has links to each other`;
+  }
+  const drained = others.filter((id) => isDrained(input, id));
+  const unwell = others.filter((id) => !drained.includes(id) && !left.includes(id));
+  const count = `only ${left.length} of ${voters.length} voters would be left`;
+  const facts = [`${count}, which is no majority`];
+  if (drained.length > 0) facts.push(`drained: ${names(drained)}`);
+  if (unwell.length > 0) facts.push(`not healthy: ${names(unwell)}`);
+  return facts.join('; ');
 }

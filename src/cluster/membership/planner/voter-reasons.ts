@@ -2,6 +2,7 @@
  * Says in plain words why the votes move, or why they stay. It decides nothing.
  */
 
+import { oneLine } from '../../../base/text/one-line.ts';
 import { formatDuration } from '../../../base/text/units.ts';
 import { toleranceText } from '../../../proto/client/tolerance-text.ts';
 import type { MemberChange, MemberId } from '../../../raft/types.ts';
@@ -10,6 +11,7 @@ import {
   hasSuccessor,
   isDead,
   isDrained,
+  isLasting,
   isReady,
   isReplica,
   isSlow,
@@ -17,28 +19,32 @@ import {
   locationOf,
   problemText,
   whyPaused,
+  wishOf,
 } from './member-health.ts';
 import type { Voters } from './placement.ts';
 import { nameOf, namesOf, type PlannerInput } from './plan.ts';
 import { hasWrongVoterCount, oddAtMost, votersAfter, votersLeast } from './quorums.ts';
 import { toleranceOf, tolerated } from './tolerance.ts';
 
+/** The longest reason for a change, bytes: half of what a configuration may hold. Only the longest
+ * names and zones get near the limit. */
+const reasonBytesMax = 2048;
+
+const wishTexts = { stay: null, noVote: 'is stopping', leave: 'is leaving' } as const;
+
 /** Why a voter cannot be counted on, as a phrase that follows its name; null: it can be counted
  * on. */
 export function failureOf(input: PlannerInput, id: MemberId): string | null {
   if (isDead(input, id)) return `has been dead ${deathText(input, id)}`;
   if (isDrained(input, id)) return 'is drained';
-  return isReplica(input, id) ? 'is a read replica' : problemText(input, id);
+  if (isReplica(input, id)) return 'is a read replica';
+  return problemText(input, id) ?? wishTexts[wishOf(input, id)];
 }
 
-/** A phrase that says which losses the cluster survives with these voters. Voters that are dead,
- * drained or unhealthy never count. */
-export function survivalOf(
-  input: PlannerInput,
-  voters: readonly MemberId[],
-  counts = (id: MemberId): boolean => isUp(input, id),
-): string {
-  const working = voters.filter((id) => counts(id) && failureOf(input, id) === null);
+/** A phrase that says which losses the cluster survives with these voters. Voters for which
+ * `failureOf` has a reason never count. */
+export function survivalOf(input: PlannerInput, voters: readonly MemberId[]): string {
+  const working = voters.filter((id) => isUp(input, id) && failureOf(input, id) === null);
   const locations = working.map((id) => locationOf(input, id));
   const { servers, hosts, zones } = toleranceOf(locations, voters.length);
   return toleranceText(servers, hosts, locations.some(({ zone }) => zone !== null) ? zones : null);
@@ -48,6 +54,9 @@ export function survivalOf(
 export function gainOf(input: PlannerInput, best: Voters): string {
   const { configuration } = input;
   const ids = best.map(({ id }) => id);
+  const passing = (voters: readonly MemberId[]): number =>
+    voters.filter((id) => !isLasting(input, id)).length;
+  if (passing(ids) < passing(configuration.voters)) return 'more votes are on disks that last';
   const [now, then] = [survivalOf(input, configuration.voters), survivalOf(input, ids)];
   if (then !== now) return `the cluster survives ${then} (before: ${now})`;
   const zonesOf = (voters: readonly MemberId[]): string =>
@@ -88,7 +97,7 @@ export function reasonOf(
   else if (from > policy.votersWanted) why = 'as configured';
   else if (hasWrongVoterCount(input)) why = 'the number of voters is kept odd';
   if (to !== from) lines.push(`${from} → ${to} voters: ${why}`);
-  return lines.join('; ');
+  return oneLine(lines.join('; '), reasonBytesMax);
 }
 
 function swapText(input: PlannerInput, id: MemberId, successor: MemberId, best: Voters): string {
@@ -108,7 +117,10 @@ export function whyNoChange(input: PlannerInput, voters: Voters): string {
   const failed = voters.map(({ id }) => id).filter((id) => failureOf(input, id) !== null);
   if (failed.length === 0) return whyNoPromotion(input);
   const names = namesOf(input.configuration, failed);
-  const kept = `no standby is ready to replace ${names}; ${whyNoReduction(input)}`;
+  const standbys = input.configuration.learners.filter((id) => isReady(input, id));
+  const arePassing = standbys.length > 0 && !standbys.some((id) => isLasting(input, id));
+  const standby = arePassing ? 'standby with a lasting disk' : 'standby';
+  const kept = `no ${standby} is ready to replace ${names}; ${whyNoReduction(input)}`;
   return whyPaused(input) ?? kept;
 }
 
@@ -125,6 +137,9 @@ function whyNoPromotion(input: PlannerInput): string {
   }
   if (ready === 0) return 'no learner has been up to date and healthy for long enough';
   if (oddAtMost(voters + ready) > voters) {
+    if (learners.some((id) => !isLasting(input, id))) {
+      return `keeping ${voters} voters: servers with leave-on-stop would have too many votes`;
+    }
     return `keeping ${voters} voters: with more, one zone or host would have too many votes`;
   }
   return `the number of voters is kept odd: ${voters} voters, and ${ready} ready to vote`;

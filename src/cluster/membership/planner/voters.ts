@@ -1,28 +1,28 @@
 /**
- * Moves the votes towards the best set of voters (placement.ts), one joint change at a time. This
- * one rule grows a cluster, replaces dead, unhealthy and drained voters, spreads the votes over
- * zones, and reduces their number.
+ * Chooses the voters. Every change of voters comes from the one search of this file, for the best
+ * set (placement.ts) that the cluster can change to now. It grows a cluster, replaces failed voters,
+ * spreads the votes over zones, and meets the wishes of all members that stop, are drained or leave,
+ * in one joint change.
  *
- * Invariants: a step keeps both quorums (quorums.ts). It keeps the leader, unless only a standby
- * may lead after it. It never lowers what the cluster tolerates at that moment, unless the policy
- * demands another number of voters. That number is odd, and not below the minimum. Silence alone
- * costs no vote. While half of the voters or more look dead, none is replaced. A dead voter becomes
- * a learner: if it comes back, it continues with its own log. It is removed at once only if a new
- * server has its name, because then its data directory is gone.
+ * Invariants: the old and the new voters each have a majority that responds. A change never lowers
+ * what the cluster tolerates at that moment, unless a member leaves or the policy demands another
+ * number of voters. A wish never lowers how many lasting disks the cluster may lose. Silence alone
+ * costs no vote, and while half of the voters or more look dead, none is replaced unless it wishes
+ * that. A voter that loses its vote becomes a learner, and can continue with its own log. It is
+ * removed at once only if a new server has its name, because then its data directory is gone.
  * Source: Raft thesis 4.2.1, 4.2.2 and 4.4; docs/adr/0009 and 0010.
  */
 
-import { oneLine } from '../../../base/text/one-line.ts';
 import type { MemberChange, MemberId } from '../../../raft/types.ts';
 import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
 import { lastingObstacleOf, leadRankOf, obstacleText, transferTo } from './leadership.ts';
 import {
   hasSuccessor,
-  isCatchingUp,
+  hasWishes,
   isDead,
-  isDrained,
   isEligible,
   isLagging,
+  isLasting,
   isLongFailed,
   isNamesake,
   isReady,
@@ -31,8 +31,11 @@ import {
   isStopping,
   isUp,
   locationOf,
+  missingLinksOf,
   problemOf,
+  whoIsAwaited,
   whyPaused,
+  wishOf,
 } from './member-health.ts';
 import {
   bestOf,
@@ -42,232 +45,259 @@ import {
   safetyOf,
   scoreOf,
   shortlist,
-  subsets,
+  spareOf,
   type Voters,
 } from './placement.ts';
 import { nameOf, type Plan, type PlannerInput, rest } from './plan.ts';
-import { hasWrongVoterCount, mayStay, oddAtMost, quorumError, votersLeast } from './quorums.ts';
-import { gainOf, reasonOf, whyNoChange } from './voter-reasons.ts';
+import { hasWrongVoterCount, mayStay, oddAtMost, votersLeast, whyNoQuorum } from './quorums.ts';
+import { toleranceOf } from './tolerance.ts';
+import { failureOf, gainOf, reasonOf, whyNoChange } from './voter-reasons.ts';
 
-/** The longest reason for a change, bytes: half of what a configuration may hold. Only the longest
- * names and zones get near the limit. */
-const reasonBytesMax = 2048;
-
-/** Everything that the choice of the best set of voters depends on. */
+/** Everything that the search for the best set of voters depends on. */
 interface Choice {
   readonly candidates: Voters;
-  readonly votersNow: number;
+  readonly present: Voters;
   /** The numbers of voters that are allowed. */
   readonly sizes: readonly number[];
-  /** A set with fewer voters than this must survive the loss of a zone. */
+  /** A set with fewer voters than this must survive the loss of a zone, or give the majority back to
+   * lasting disks. */
   readonly sizeKept: number;
-  /** The operator's minimum of voters. Reaching the minimum comes before all other goals. */
+  /** The operator's minimum of voters. Reaching the minimum comes before the goals of `scoreOf`. */
   readonly sizeLeast: number;
+  /** Whether a voter wishes to lose its vote. */
+  readonly hasWishes: boolean;
+  /** Whether the number of voters must be corrected. */
+  readonly isMiscounted: boolean;
+  /** Why no member may be treated as dead; null: failure detection works. */
+  readonly paused: string | null;
 }
 
-/** The next step towards the best set of voters, or why there is none. */
+/** The result of the search. */
+interface Found {
+  /** The best set of voters, if all members responded. */
+  readonly ideal: Voters;
+  /** The best set to which the cluster can change now, or else the present voters. */
+  readonly next: Voters;
+  /** Why `next` is not `ideal`; null: it is. */
+  readonly error: string | null;
+}
+
+/** The change to the best set of voters that is possible now, or why there is none. */
 export function placeVoters(input: PlannerInput): Plan {
-  const choice = choiceOf(input);
-  const best = bestSet(choice);
-  const ids = best.map(({ id }) => id);
-  if (ids.join() === input.configuration.voters.join()) return rest(whyNoChange(input, best));
-  if (isWorthWaiting(input, best)) return rest('a better placed standby will soon be ready');
-  const steps = [...stepsTowards(ids, choice)];
-  if (steps.length === 0 && mayOnlyStandbyLead(input, best)) steps.push(best);
-  const allowed = steps.filter((step) => stepError(input, step, choice) === null);
-  const step = bestOf(allowed, (voters) => [
-    -distance(voters, ids),
-    ...safetyOf(voters, 'answers'),
-  ]);
-  if (step !== undefined) {
-    const changes = changesTo(input, step);
-    const reason = oneLine(reasonOf(input, changes, best), reasonBytesMax);
-    const evicts = changes.some(({ op }) => op === 'remove');
-    return { kind: 'change', changes, reason: evicts ? evictionReason(reason) : reason };
+  const { configuration, leader } = input;
+  const { next, error } = search(choiceOf(input));
+  const ids = next.map(({ id }) => id);
+  const isSame = ids.join() === configuration.voters.join();
+  const awaited = hasWishes(input) ? whoIsWorthWaitingFor(input, ids) : undefined;
+  if (awaited !== undefined) return rest(`${nameOf(configuration, awaited)} is almost ready`, true);
+  if (isSame && error === null) return rest(whyNoChange(input, next));
+  const obstacle = whyNoQuorum(input) ?? (isSame ? error : null);
+  if (obstacle !== null) return rest(obstacle);
+  // A leader that stops has looked for a successor already (`handOver`).
+  if (!ids.includes(leader) && !isStopping(input, leader) && !mayOnlyStandbyLead(input, next)) {
+    const why = `is to give up its vote, so that ${gainOf(input, next)}`;
+    const stays = wishOf(input, leader) === 'stay';
+    const phrase = `${nameOf(configuration, leader)} ${stays ? why : 'is leaving'}`;
+    const transfer = transferTo(input, ids, phrase);
+    // A leader that must go and finds no successor demotes itself, and then steps down.
+    if (stays || transfer.kind === 'transfer') return transfer;
   }
-  const [nearest] = steps;
-  const error = nearest === undefined ? whyPaused(input) : stepError(input, nearest, choice);
-  if (error !== null || ids.includes(input.leader)) return rest(error ?? 'no step is possible now');
-  const leader = nameOf(input.configuration, input.leader);
-  return transferTo(input, ids, `${leader} is to give up its vote, so that ${gainOf(input, best)}`);
+  const changes = changesTo(input, next);
+  const reason = reasonOf(input, changes, next);
+  const evicts = changes.some(({ op }) => op === 'remove');
+  return { kind: 'change', changes, reason: evicts ? evictionReason(reason) : reason };
 }
 
-/** Whether no present voter in `best` may lead, but another member of `best` may. The leader then
+/** A member that may be in service in a moment, and would allow more or better voters than `next`.
+ * A server that stops does not wait for a better successor than it has. */
+function whoIsWorthWaitingFor(input: PlannerInput, next: readonly MemberId[]) {
+  const { voters, learners } = input.configuration;
+  if (next.length < voters.length) return whoIsAwaited(input);
+  const isHurried = voters.some((id) => isStopping(input, id) && !next.includes(id));
+  return isHurried ? undefined : whoIsAwaited(input, learners);
+}
+
+/** Whether no present voter in `next` may lead, but another member of `next` may. The leader then
  * has no successor until a standby has taken its vote. */
-function mayOnlyStandbyLead(input: PlannerInput, best: Voters): boolean {
+function mayOnlyStandbyLead(input: PlannerInput, next: Voters): boolean {
   return (
-    best.every(({ id, votes }) => !votes || lastingObstacleOf(input, id) !== null) &&
-    best.some(({ id }) => obstacleText(input, id) === null)
+    next.every(({ id, votes }) => !votes || lastingObstacleOf(input, id) !== null) &&
+    next.some(({ id }) => obstacleText(input, id) === null)
   );
 }
 
-/**
- * Whether to delay moving a drained voter's vote, because a learner that is almost ready would give
- * a safer set. A drained voter still works, so there is no hurry. Otherwise the drain would end
- * with fewer zones, and the vote would move twice.
- */
-function isWorthWaiting(input: PlannerInput, best: Voters): boolean {
-  const { voters } = input.configuration;
-  const isUrgent = voters.some((id) => !isUp(input, id) || problemOf(input, id) !== null);
-  if (isUrgent || !voters.some((id) => isDrained(input, id))) return false;
-  const soon = bestSet(choiceOf(input, (_, id) => isReady(input, id) || isCatchingUp(input, id)));
-  return compareScores(safetyOf(soon, 'works'), safetyOf(best, 'works')) > 0;
-}
-
-/** The voters that the cluster moves towards. */
-export function bestVoters(input: PlannerInput): readonly MemberId[] {
-  return bestSet(choiceOf(input)).map(({ id }) => id);
+/** The voters that the cluster would change to now, and why they are not better ones. */
+export function nextVoters(input: PlannerInput): Pick<Found, 'error'> & { ids: MemberId[] } {
+  const { next, error } = search(choiceOf(input));
+  return { ids: next.map(({ id }) => id), error };
 }
 
 /** Whether a voter is still in the best set of voters once all healthy learners are stable. */
 export function keepsVote(input: PlannerInput, id: MemberId): boolean {
-  return bestSet(choiceOf(input, isEligible)).some((voter) => voter.id === id);
+  return search(choiceOf(input, isEligible)).ideal.some((voter) => voter.id === id);
 }
 
-/** The best of these possible sets of voters; undefined if `sets` is empty. Among equally safe
- * sets, a standby is preferred to a learner that has only just caught up. */
-export function bestAmong(
-  input: PlannerInput,
-  sets: readonly (readonly MemberId[])[],
-): readonly MemberId[] | undefined {
-  const all = candidatesOf(input, isEligible);
-  return bestOf(sets, (ids) => {
-    const voters = all.filter(({ id }) => ids.includes(id));
-    const untried = voters.filter(({ id, votes }) => !votes && !isReady(input, id)).length;
-    return [...safetyOf(voters, 'answers'), -untried, ...scoreOf(voters, ids.length)];
-  });
+function candidateOf(input: PlannerInput, id: MemberId, dead: readonly MemberId[]): Candidate {
+  const hasFailed = dead.includes(id) || (problemOf(input, id) !== null && !whyPaused(input));
+  const works = !hasFailed && wishOf(input, id) === 'stay' && !isReplica(input, id);
+  const votes = input.configuration.voters.includes(id);
+  const stores = isUp(input, id) && !isLagging(input, id);
+  return {
+    ...locationOf(input, id),
+    unlinked: missingLinksOf(input, id),
+    votes,
+    leads: id === input.leader,
+    leaves: wishOf(input, id) === 'leave',
+    lasts: isLasting(input, id) && !dead.includes(id),
+    works,
+    answers: works && stores,
+    isUp: isUp(input, id),
+    stores,
+    isUntried: !votes && !isReady(input, id) && hasWishes(input),
+    isGone: isReplica(input, id) || (dead.includes(id) && hasSuccessor(input, id)),
+    isSlow: isSlow(input, id),
+    leadRank: leadRankOf(input, id),
+    isSuccessor: dead.some((former) => isNamesake(input, former, id)),
+  };
 }
 
-function candidatesOf(input: PlannerInput, mayVote = isReady): Voters {
+/** @param mayVote which learners are candidates. A wish cannot wait for the stabilisation time. */
+function choiceOf(input: PlannerInput, mayVote = hasWishes(input) ? isEligible : isReady): Choice {
   const { voters, learners } = input.configuration;
-  const isPaused = whyPaused(input) !== null;
-  const dead = isPaused ? [] : voters.filter((id) => isDead(input, id));
+  const paused = whyPaused(input);
+  const dead = paused === null ? voters.filter((id) => isDead(input, id)) : [];
   const ids = [...voters, ...learners.filter((id) => mayVote(input, id))].sort((a, b) => a - b);
-  return ids.map((id): Candidate => {
-    const hasFailed = dead.includes(id) || (!isPaused && problemOf(input, id) !== null);
-    const works = !hasFailed && !isDrained(input, id) && !isReplica(input, id);
-    const { zone, host } = locationOf(input, id);
-    return {
-      id,
-      zone,
-      host,
-      votes: voters.includes(id),
-      leads: id === input.leader,
-      works,
-      answers: works && isUp(input, id) && !isLagging(input, id) && !isStopping(input, id),
-      isDead: dead.includes(id),
-      isGone: isReplica(input, id) || (dead.includes(id) && hasSuccessor(input, id)),
-      isSlow: isSlow(input, id),
-      leadRank: leadRankOf(input, id),
-      isSuccessor: dead.some((former) => isNamesake(input, former, id)),
-    };
-  });
+  const all = ids.map((id) => candidateOf(input, id, dead));
+  const present = all.filter(({ votes }) => votes);
+  return {
+    candidates: shortlist(all, input.policy.votersWanted),
+    present,
+    ...sizesOf(input, present),
+    sizeLeast: votersLeast(input),
+    hasWishes: hasWishes(input),
+    isMiscounted: hasWrongVoterCount(input),
+    paused,
+  };
 }
 
-function choiceOf(input: PlannerInput, mayVote = isReady): Choice {
-  const { configuration, policy } = input;
-  const votersNow = configuration.voters.length;
-  const all = candidatesOf(input, mayVote);
-  // Voters that may come back keep their votes for a long time. Dead voters are dropped sooner only
-  // if the smaller set survives the loss of a zone.
-  const awaited = all.filter(
-    ({ id, votes, answers, isGone }) => votes && !answers && !isGone && !isLongFailed(input, id),
+function sizesOf(input: PlannerInput, present: Voters): Pick<Choice, 'sizes' | 'sizeKept'> {
+  const { votersWanted } = input.policy;
+  const now = present.length;
+  // A wish adds no vote, because the next servers to stop may need the standbys. Only two voters
+  // get a third.
+  const most = Math.min(votersWanted, hasWishes(input) ? now + Number(now === 2) : votersWanted);
+  const sizesFrom = (least: number, mayBeTwo: boolean): number[] =>
+    Array.from({ length: most }, (_, at) => at + 1).filter((size) =>
+      size === 2 ? mayBeTwo && mayStay(input, 2) : size >= least && mayStay(input, size),
+    );
+  const leaving = present.filter(({ leaves }) => leaves);
+  if (leaving.length > 0) {
+    // A server that stops goes in any case. A removal takes no more votes than it must, and is
+    // rejected if those that remain are no majority.
+    const isFree = leaving.some(({ id }) => isStopping(input, id));
+    const least = isFree ? 1 : Math.min(now - leaving.length, 2, most);
+    return { sizes: sizesFrom(least, true), sizeKept: 0 };
+  }
+  // Voters that may come back keep their votes for a long time. Only dead voters are dropped sooner,
+  // if `sizeKept` allows that.
+  const awaited = present.filter(
+    ({ id, answers, isGone }) => !answers && !isGone && !isLongFailed(input, id),
   );
-  const usual = Math.min(oddAtMost(votersNow), policy.votersWanted);
-  const mustWait = awaited.some(({ id, works }) => works || isDrained(input, id));
-  const sizes = votersNow === 2 && mayStay(input, 2) ? [2] : [];
-  for (let size = mustWait ? usual : 1; size <= policy.votersWanted; size += 2) sizes.push(size);
-  const candidates = shortlist(all, policy.votersWanted);
+  const usual = Math.min(oddAtMost(now), votersWanted);
+  const mustWait = awaited.some(({ id, works }) => works || wishOf(input, id) !== 'stay');
   const sizeKept = awaited.length > 0 ? usual : 0;
-  return { candidates, votersNow, sizes, sizeKept, sizeLeast: votersLeast(input) };
+  return { sizes: sizesFrom(mustWait ? usual : 1, now === 2), sizeKept };
 }
 
-/** All sets of voters that the cluster may have. A set of one or two can contain only present
- * voters, because every majority of so few would need the new, untested voter. */
-function* allowedSets({ candidates, sizes, sizeKept }: Choice): Generator<Voters> {
-  const voters = candidates.filter(({ votes }) => votes);
-  for (const size of sizes) {
-    for (const set of distinctSubsets(size < 3 ? voters : candidates, size)) {
-      if (size >= sizeKept || safetyOf(set, 'works')[0] === 1) yield set;
+/** All sets of voters that the cluster may have. Without a wish, a set of one or two contains only
+ * present voters, because every majority of so few would need the new one. */
+function* allowedSets(choice: Choice): Generator<Voters> {
+  const { candidates, present, hasWishes } = choice;
+  const spareDisks = (set: Voters): number =>
+    Math.max(
+      -1,
+      spareOf(set, ({ lasts }) => lasts),
+    );
+  const [lasting, voters] = [spareDisks(present), candidates.filter(({ votes }) => votes)];
+  for (const size of choice.sizes) {
+    for (const set of distinctSubsets(size < 3 && !hasWishes ? voters : candidates, size)) {
+      if (hasWishes && !choice.isMiscounted && spareDisks(set) < lasting) continue;
+      const isWorthLess = (): boolean =>
+        toleranceOf(
+          set.filter(({ works }) => works),
+          size,
+        ).zones > 0 ||
+        (lasting < 0 && spareDisks(set) >= 0);
+      if (size >= choice.sizeKept || isWorthLess()) yield set;
     }
   }
 }
 
-/** A cache of the best sets of voters, by the JSON of their input. The leader asks ten times a
- * second, during a drain for up to three inputs, and the answers seldom change. */
-const searches = new Map<string, Voters>();
+/** A cache of the results of searches, by the JSON of their input. The leader asks ten times a
+ * second, for several inputs if requests wait, and the answers seldom change. */
+const searches = new Map<string, Found>();
 const searchesMax = 8;
 
-function bestSet(choice: Choice): Voters {
+function search(choice: Choice): Found {
   const text = JSON.stringify(choice);
-  const best =
-    searches.get(text) ??
-    bestOf(allowedSets(choice), (set) => [
-      Math.min(set.length, choice.sizeLeast),
-      ...scoreOf(set, choice.votersNow),
-    ]) ??
-    choice.candidates;
   if (searches.size >= searchesMax && !searches.has(text)) searches.clear();
-  searches.set(text, best);
-  return best;
+  return searches.getOrInsertComputed(text, () => {
+    const { present, sizeLeast } = choice;
+    const shrinks = present.some(({ leaves }) => leaves);
+    const bestAmong = (sets: readonly Voters[]): Voters =>
+      bestOf(sets, (set) => [
+        -set.filter(({ leaves }) => leaves).length,
+        // A cluster that shrinks would rather have too few voters than no majority that runs.
+        Number(shrinks && spareOf(set, ({ works }) => works) >= 0),
+        Math.min(set.length, sizeLeast),
+        ...scoreOf(set, present.length),
+      ]) ?? present;
+    const sets = [...allowedSets(choice)];
+    const ideal = bestAmong(sets);
+    const error = whyNotNow(ideal, choice);
+    const possible = (): Voters[] => sets.filter((set) => whyNotNow(set, choice) === null);
+    return { ideal, next: error === null ? ideal : bestAmong(possible()), error };
+  });
 }
 
-/** The sets of voters that contain the leader and lie between the present voters and `best`. A dead
- * voter may be left out even if it is in `best`: the step may need other voters for its quorum. */
-function* stepsTowards(best: readonly MemberId[], choice: Choice): Generator<Voters> {
-  const { candidates, votersNow, sizes } = choice;
-  const isKept = (one: Candidate): boolean =>
-    one.leads || (one.votes && !one.isDead && best.includes(one.id));
-  const kept = candidates.filter(isKept);
-  const open = candidates.filter((one) => !isKept(one) && (one.votes || best.includes(one.id)));
-  const [least, most] = [Math.min(votersNow, best.length), Math.max(votersNow, best.length)];
-  for (const size of sizes) {
-    if (size < Math.max(least, kept.length) || size > most) continue;
-    for (const more of subsets(open, size - kept.length)) {
-      const step = [...kept, ...more];
-      if (size !== votersNow || step.some(({ votes }) => !votes)) yield step;
-    }
+/** Why the cluster cannot change to these voters now; null: it can, or has them already. */
+function whyNotNow(set: Voters, { present, ...choice }: Choice): string | null {
+  const kept = set.filter(({ votes }) => votes).length;
+  if (kept === set.length && kept === present.length) return null;
+  const only = (has: 'isUp' | 'stores'): string =>
+    `only ${set.filter((one) => one[has]).length} of the ${set.length} voters after the change`;
+  const hasMajority = (voters: Voters, has: 'isUp' | 'stores'): boolean =>
+    spareOf(voters, (one) => one[has]) >= 0;
+  if (!hasMajority(set, 'isUp')) return `${only('isUp')} respond`;
+  if (hasMajority(present, 'stores') && !hasMajority(set, 'stores')) {
+    return `${only('stores')} store entries`;
   }
-}
-
-/** How many members are in only one of two sets. */
-function distance(voters: Voters, ids: readonly MemberId[]): number {
-  return voters.length + ids.length - 2 * voters.filter(({ id }) => ids.includes(id)).length;
-}
-
-/** Why the cluster cannot change to these voters now; null: it can. */
-function stepError(input: PlannerInput, step: Voters, choice: Choice): string | null {
-  const changes = changesTo(input, step);
-  const error = quorumError(input, changes);
-  if (error !== null) return error;
-  const promotions = changes.filter(({ op }) => op === 'promote').length;
-  const isCorrection = hasWrongVoterCount(input) && promotions === 0;
-  const paused = promotions === changes.length || isCorrection ? null : whyPaused(input);
-  const isOrdered =
-    hasWrongVoterCount(input) || choice.votersNow < Math.min(step.length, choice.sizeLeast);
-  if (paused !== null || isOrdered) return paused;
-  const voters = choice.candidates.filter(({ votes }) => votes);
-  const isLower = compareScores(safetyOf(step, 'answers'), safetyOf(voters, 'answers')) < 0;
+  if (present.some(({ leaves }) => leaves)) return null;
+  const isCorrection = choice.isMiscounted && kept === set.length;
+  const judges = !choice.hasWishes && kept < present.length && !isCorrection;
+  if (judges && choice.paused !== null) return choice.paused;
+  if (choice.isMiscounted || present.length < Math.min(set.length, choice.sizeLeast)) return null;
+  const isLower = compareScores(safetyOf(set, 'answers'), safetyOf(present, 'answers')) < 0;
   return isLower ? 'the votes move when all voters respond: now it would be less safe' : null;
 }
 
-/** The changes that lead from the present voters to `step`. Each demotion or removal is followed by
+/** The changes that lead from the present voters to `next`. Each demotion or removal is followed by
  * the promotion of a successor, if there is any. Failed voters come first. */
-function changesTo(input: PlannerInput, step: Voters): readonly MemberChange[] {
-  const coming = step.filter(({ votes }) => !votes).map(({ id }) => id);
-  const isDeadNow = (id: MemberId): boolean => isDead(input, id) && whyPaused(input) === null;
-  const isReplaced = (id: MemberId): boolean => isDeadNow(id) && hasSuccessor(input, id);
+function changesTo(input: PlannerInput, next: Voters): readonly MemberChange[] {
+  const coming = next.filter(({ votes }) => !votes).map(({ id }) => id);
+  const isReplaced = (id: MemberId): boolean =>
+    isDead(input, id) && whyPaused(input) === null && hasSuccessor(input, id);
   const urgency = (id: MemberId): number =>
-    Number(isReplaced(id)) + Number(isDeadNow(id) || problemOf(input, id) !== null);
+    Number(isReplaced(id)) + Number(failureOf(input, id) !== null);
   const going = input.configuration.voters
-    .filter((id) => step.every((voter) => voter.id !== id))
+    .filter((id) => next.every((voter) => voter.id !== id))
     .sort((a, b) => urgency(b) - urgency(a));
   const changes: MemberChange[] = [];
   for (const id of going) {
     changes.push({ op: isReplaced(id) ? 'remove' : 'demote', id });
     const namesake = coming.findIndex((other) => isNamesake(input, id, other));
-    for (const next of coming.splice(Math.max(0, namesake), 1)) {
-      changes.push({ op: 'promote', id: next });
+    for (const successor of coming.splice(Math.max(0, namesake), 1)) {
+      changes.push({ op: 'promote', id: successor });
     }
   }
   return [...changes, ...coming.map((id): MemberChange => ({ op: 'promote', id }))];

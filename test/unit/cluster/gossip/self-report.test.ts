@@ -23,7 +23,7 @@ class Stage {
   /** What it said at each look. */
   readonly said: Partial<MemberRecord>[] = [];
   unhealthy: MemberRecord['unhealthy'] = [];
-  links: VoterLinks = { majorityMillis: null, unlinkedVoters: 0 };
+  links: VoterLinks = { majorityMillis: null, unlinked: [] };
   readonly membership = {
     standbys: () => this.ids,
     isLeading: true,
@@ -93,7 +93,7 @@ class Stage {
 
   /** Seconds with this round trip. @returns the values of `majorityMillis` that it said */
   reach(seconds: number, millis: number | null): readonly unknown[] {
-    this.links = { majorityMillis: millis, unlinkedVoters: 0 };
+    this.links = { majorityMillis: millis, unlinked: [] };
     this.rest(seconds);
     return [...new Set(this.said.slice(-seconds).map(({ majorityMillis }) => majorityMillis))];
   }
@@ -176,9 +176,18 @@ test('who is a standby is told at every look, however often that changed between
 test('unhealthy members and missing links are told at the next look', () => {
   const stage = new Stage();
   stage.unhealthy = [{ id: 4, problem: 'behind' }];
-  stage.links = { majorityMillis: null, unlinkedVoters: 2 };
+  stage.links = { majorityMillis: null, unlinked: [2] };
   stage.rest(1);
-  assert.equal([stage.said[0]?.unhealthy, stage.said[0]?.unlinkedVoters], [stage.unhealthy, 2]);
+  assert.equal([stage.said[0]?.unhealthy, stage.said[0]?.unlinked], [stage.unhealthy, [2]]);
+});
+
+test('a link that returns is told at once, and a new gap only at the next look', () => {
+  const stage = new Stage();
+  stage.links = { majorityMillis: null, unlinked: [2, 3] };
+  stage.rest(1);
+  stage.links = { majorityMillis: null, unlinked: [3, 4] };
+  stage.report.linkUp();
+  assert.equal(stage.said.at(-1), { unlinked: [3] });
 });
 
 test('the time of a write is told as 0 while it is usual, and stays through small changes', () => {

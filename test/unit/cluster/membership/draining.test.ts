@@ -4,11 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { planDrain, whyNotStop } from '../../../../src/cluster/membership/planner/draining.ts';
 import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
-import { dead, silent, stepsOf, well, world } from './planner-world.ts';
+import { whyNotStop } from '../../../../src/cluster/membership/planner/quorums.ts';
+import { planDrain } from '../../../../src/cluster/membership/planner/requests.ts';
+import { dead, reporting, silent, stepsOf, well, world } from './planner-world.ts';
 
 const five = [1, 2, 3, 4, 5];
+const apart = reporting({ unlinked: [3] });
 
 test('servers may stop if a majority of healthy voters remains that are not drained', () => {
   const joint = world([1, 2, 4], [], {});
@@ -27,6 +29,13 @@ test('servers may stop if a majority of healthy voters remains that are not drai
       [2],
       /s3/,
     ],
+    [
+      'the others have no link',
+      world([1, 2, 3], [], { 2: apart }),
+      [1],
+      /s2, s3 would be left, but/,
+    ],
+    ['two others have one', world([1, 2, 3], [], { 2: apart }), [3], null],
     ['the old voters count too', { ...joint, configuration: changing }, [2], /only 1 of 3/],
   ];
   for (const [what, input, stopping, pattern] of rows) {
@@ -41,12 +50,13 @@ function check(rows: readonly (readonly [string, PlannerInput, RegExp])[]): void
     const step = planDrain(input, 3);
     let text: string = step.kind;
     if (step.kind === 'change') text = stepsOf(step);
-    else if (step.kind !== 'handOver') text += `: ${'rule' in step ? step.rule : step.message}`;
+    else if (step.kind !== 'accepted') text += `: ${'rule' in step ? step.rule : step.message}`;
     assert.match(text, pattern, `${what}: ${text}`);
   }
 }
 
-const young = { ...well, healthyForMillis: 4999 };
+const young = { ...well, healthyForMillis: 0 };
+const admitted = { ...young, matchIndex: 0 };
 
 test('a drain begins only if a majority will remain', () => {
   const other = { drained: [2] };
@@ -54,7 +64,13 @@ test('a drain begins only if a majority will remain', () => {
     ['one of three', world([1, 2, 3], []), /^d3$/],
     ['a second one', world([1, 2, 3], [], {}, other), /^rest: only 1 of 3 .*drained: s2/],
     ['with a standby', world([1, 2, 3], [4], {}, other), /^d3$/],
-    ['with one that is almost ready', world([1, 2, 3], [4], { 4: young }, other), /^wait: s4 will/],
+    ['with a learner that has caught up', world([1, 2, 3], [4], { 4: young }, other), /^d3$/],
+    ['with one that soon will', world([1, 2, 3], [4], { 4: admitted }, other), /^wait/],
+    [
+      'the others have no link',
+      world([1, 2, 3], [], { 1: reporting({ unlinked: [2] }) }),
+      /^rest: .*links/,
+    ],
     ['another is dead', world([1, 2, 3], [], { 2: dead }), /^rest: .*not healthy: s2/],
     [
       'a new leader has not heard it yet',
@@ -62,11 +78,8 @@ test('a drain begins only if a majority will remain', () => {
       /^wait/,
     ],
     ['a learner', world([1], [3]), /^d3$/],
-    [
-      'the only voter',
-      world([3], [1], {}, { leader: 3 }),
-      /^rest: only 0 of 1.*needs three voters/,
-    ],
+    ['the only voter', world([3], [], {}, { leader: 3 }), /^rest: only 0 of 1.*needs a standby/],
+    ['the only voter beside a standby', world([3], [1], {}, { leader: 3 }), /^d3$/],
   ]);
 });
 
@@ -77,7 +90,11 @@ test('a drain ends only when the server may stop', () => {
     ['no standby', world([1, 2, 3], [], {}, drained), /^done: .*It keeps its vote/],
     ['it leads', world([1, 2, 3], [], {}, { ...drained, leader: 3 }), /^wait: it still leads/],
     ['a standby is ready', world([1, 2, 3], [4], {}, drained), /^wait: its vote has not moved/],
-    ['a standby is almost ready', world([1, 2, 3], [4], { 4: young }, drained), /^wait: s4 will/],
+    [
+      'a standby is almost ready',
+      world([1, 2, 3], [4], { 4: admitted }, drained),
+      /^wait: its vote/,
+    ],
     ['another has failed meanwhile', world([1, 2, 3], [], { 2: silent }, drained), /^wait: only 1/],
     [
       'a new leader has not heard the standby yet',

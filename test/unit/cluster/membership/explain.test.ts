@@ -41,10 +41,10 @@ test('a swap is explained whole', () => {
       },
       next: {
         voters: ['s1', 's2', 's4'],
-        alive: ['s1', 's2'],
+        alive: ['s1', 's2', 's4'],
         majority: 2,
-        tolerates: 0,
-        survives: 'no further failure',
+        tolerates: 1,
+        survives: 'any 1 server',
       },
     },
     after: {

@@ -6,13 +6,12 @@
  * The model keeps its own count of what must hold at every change; `faults` says what did not.
  */
 
-import { planLeave } from '../../../../src/cluster/membership/planner/leaving.ts';
 import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
 import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
 import type { MembershipPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
 import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.ts';
 import type { Configuration, MemberChange, MemberId } from '../../../../src/raft/types.ts';
-import { well } from './planner-world.ts';
+import { planRemoval, well } from './planner-world.ts';
 
 /** How long a joining server takes to catch up, milliseconds. */
 const catchUpMillis = 3000;
@@ -154,18 +153,17 @@ export class HealingModel {
       this.#leaving = null;
       return;
     }
-    const step = planLeave(input, { ...request, why: 'leaves' });
+    const step = planRemoval(input, request.member, request.force);
     if (step.kind === 'change') {
       this.#make(input, step.changes, step.reason, request.force);
       if (configuration.members.length > this.configuration.members.length) {
         const owner = this.#ownerOf(request.member);
         if (owner !== undefined) Object.assign(owner, { member: null, up: false, hasLeft: true });
       }
-    } else if (step.kind === 'handOver') {
-      const next = input.configuration.voters.find((id) => id !== request.member && this.#isUp(id));
-      this.#leader = next === undefined ? null : (this.#ownerOf(next) ?? null);
+    } else if (step.kind === 'transfer') {
+      this.#leader = this.#ownerOf(step.to) ?? null;
       this.#leadingSinceMillis = this.nowMillis;
-    } else if (step.kind === 'rest') {
+    } else if (step.kind === 'rest' && !step.isBrief) {
       this.#leaving = null;
     }
   }
@@ -196,6 +194,7 @@ export class HealingModel {
       localHealthGood: true,
       unwellForMillis: 0,
       joinBytes: 0,
+      removals: [],
       mayTransfer: true,
       lastIndex: 100_000,
       members,
@@ -251,10 +250,8 @@ export class HealingModel {
   #validate(input: PlannerInput, before: Configuration, force: boolean): void {
     const { voters } = this.configuration;
     const last = this.changes[this.changes.length - 1];
-    const sure = voters.filter(
-      (id) => this.#isUp(id) && (before.voters.length === 1 || before.voters.includes(id)),
-    );
-    if (sure.length * 2 <= voters.length) this.faults.push(`no quorum: ${last}`);
+    const up = voters.filter((id) => this.#isUp(id));
+    if (up.length * 2 <= voters.length) this.faults.push(`no quorum: ${last}`);
     if (voters.length % 2 === 0 && voters.length > 2 && voters.join() !== before.voters.join()) {
       this.faults.push(`an even number: ${last}`);
     }

@@ -217,7 +217,7 @@ test('a member that is full of deleted data loses its vote, and is then evicted'
     ['a voter', world([1, 2, 3], [], { 3: full }), [demote(3)]],
     ['a learner', world([1, 2], [3], { 3: full }), [remove(3)]],
     ['a standby takes its vote', world([1, 2, 3], [4], { 3: full }), [demote(3), promote(4)]],
-    ['one of five', world(five, [], { 3: full, 4: silent }), [demote(3), demote(4)]],
+    ['one of five', world(five, [], { 3: full, 4: dead }), [demote(3), demote(4)]],
     ['the state would not fit', world([1, 2, 3], [], { 3: full }, { joinBytes: 3001 }), null],
     ['not for long', world([1, 2, 3], [], { 3: { ...full, behindForMillis: 100 } }), null],
     ['it is silent', world([1, 2, 3], [], { 3: { ...full, alive: false } }), null],

@@ -6,7 +6,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
   deadForMillis,
-  isCatchingUp,
   isDead,
   isLongDead,
   isReady,
@@ -17,19 +16,18 @@ import type { MemberView } from '../../../../src/cluster/membership/planner/plan
 import { dead, deadFor, silent, well, world } from './planner-world.ts';
 
 test('a learner is ready when it is well for the stabilisation time and has caught up', () => {
-  const rows: readonly [string, MemberView, boolean, boolean][] = [
-    ['well', well, true, false],
-    ['silent', silent, false, false],
-    ['well for too short a time', { ...well, healthyForMillis: 4999 }, false, true],
-    ['too far behind', { ...well, matchIndex: 49 }, false, false],
-    ['behind by no more than is allowed', { ...well, matchIndex: 50 }, true, false],
-    ['dead by gossip, and it answers', { ...well, update: 'dead', deadForMillis: 9 }, false, false],
-    ['suspected by someone', { ...well, update: 'suspect' }, true, false],
-    ['unknown to gossip', { ...well, update: 'unknown' }, true, false],
+  const rows: readonly [string, MemberView, boolean][] = [
+    ['well', well, true],
+    ['silent', silent, false],
+    ['well for too short a time', { ...well, healthyForMillis: 4999 }, false],
+    ['too far behind', { ...well, matchIndex: 49 }, false],
+    ['behind by no more than is allowed', { ...well, matchIndex: 50 }, true],
+    ['dead by gossip, and it answers', { ...well, update: 'dead', deadForMillis: 9 }, false],
+    ['suspected by someone', { ...well, update: 'suspect' }, true],
+    ['unknown to gossip', { ...well, update: 'unknown' }, true],
   ];
-  for (const [what, view, ready, catchingUp] of rows) {
+  for (const [what, view, ready] of rows) {
     assert.is(isReady(world([1], [2], { 2: view }), 2), ready, what);
-    assert.is(isCatchingUp(world([1], [2], { 2: view }), 2), catchingUp, `${what}: ripening`);
   }
   assert.is(isReady(world([1], [60], { 60: { ...well, matchIndex: 59 } }), 60), false, 'at 59');
   assert.is(isReady(world([1], [60], { 60: { ...well, matchIndex: 60 } }), 60), true, 'at 60');

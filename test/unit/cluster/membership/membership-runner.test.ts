@@ -65,18 +65,15 @@ test('a member that answers goes in two steps, and the caller learns of the last
   stage.pass(6000);
   const { take, reported } = answer();
   stage.runner.leave(3, take);
-  stage.pass(tickMillis);
+  stage.pass(2 * tickMillis);
   assert.equal(stage.configuration.voters, [1, 2, 4]);
   assert.equal(stage.configuration.learners, [3]);
   assert.equal(reported, [], 'not before it is out');
   assert.is(stage.runner.why('s3').state, 'leaving');
-  stage.pass(tickMillis);
+  stage.pass(2 * tickMillis);
   assert.not.ok(stage.configuration.members.some(({ id }) => id === 3));
   assert.equal(reported, ['s3 leaves at its own request: done']);
-  assert.equal(stage.proposed, [
-    's3 leaves at its own request: s4 replaces it',
-    's3 leaves at its own request',
-  ]);
+  assert.equal(stage.proposed, ['s4 replaces s3: it is leaving', 's3 leaves at its own request']);
 });
 
 test('the leader hands over before it goes, and the caller is sent to the next one', () => {
@@ -85,36 +82,41 @@ test('the leader hands over before it goes, and the caller is sent to the next o
   const { take, reported } = answer();
   stage.runner.remove(1, false, take);
   stage.pass(1000);
-  assert.equal([stage.transfers.length, stage.proposed, reported], [1, [], []]);
+  assert.equal(
+    [stage.transfers.length, stage.proposed, reported],
+    [1, ['s1 hands the leadership to s2: s1 is leaving'], []],
+  );
   assert.match(stage.runner.explain().reason, /being transferred/);
   stage.runner.roleChanged(false, 3, 2);
   assert.equal(reported, ['NOT_LEADER']);
 });
 
-test('a leader that would get the leadership back is drained before it goes', () => {
-  const stage = new Stage([1, 2, 3], [4]);
-  for (const id of [2, 3]) stage.report(id, { role: 'follower' });
-  stage.pass(6000);
-  const { take, reported } = answer();
-  stage.runner.leave(1, take);
-  stage.pass(300);
-  assert.is(stage.proposed[0], 's1 leaves at its own request: it is drained first');
-  assert.equal(stage.transfers, [2]);
-  stage.runner.roleChanged(false, 3, 2);
-  assert.equal(reported, ['NOT_LEADER']);
-});
-
-test('a hand-over that does not come about ends the request, and the leader goes on', () => {
+test('a leader whose hand-over does not come about gives up its vote, and the removal goes on', () => {
   const stage = new Stage([1, 2, 3], [4]);
   stage.pass(6000);
   const { take, reported } = answer();
   stage.runner.remove(1, false, take);
-  stage.pass(5100);
-  assert.equal(reported, ['TIMEOUT']);
-  const other = answer();
-  stage.runner.remove(4, false, other.take);
-  stage.pass(200);
-  assert.equal(other.reported, ['s4 removed by the operator: done']);
+  stage.pass(tickMillis);
+  stage.failTransfer();
+  stage.pass(3 * tickMillis);
+  assert.equal(stage.configuration.voters, [2, 3, 4]);
+  stage.runner.roleChanged(false, 2, 0);
+  assert.equal(reported, ['NOT_LEADER']);
+});
+
+test('a change of voters waits until the new voter has stored the probe', () => {
+  const stage = new Stage([1, 2, 3], [4]);
+  stage.pass(6000);
+  stage.frozen.set(4, 100);
+  stage.report(3, { phase: 'stopping' });
+  stage.pass(1000);
+  assert.equal([stage.proposed, stage.runner.askToExit(3, 1000)], [[], 'wait']);
+  stage.frozen.clear();
+  stage.pass(tickMillis);
+  assert.equal(
+    [stage.proposed, stage.runner.askToExit(3, 1000)],
+    [['s4 replaces s3: it is stopping'], 'exit'],
+  );
 });
 
 test('too few voters are left by force alone', () => {
@@ -164,7 +166,7 @@ test('a learner that never catches up is named when the request ends', () => {
   assert.is(reported.length, 1);
   assert.match(
     reported[0] ?? '',
-    /could not start within 20000 ms: s9 is still catching up to replace it/,
+    /was not made within 20000 ms: s9 is still catching up to replace it/,
   );
 });
 
@@ -334,10 +336,7 @@ test('of two drains at the same moment only one succeeds', () => {
   stage.runner.drain(2, take);
   stage.runner.drain(3, take);
   stage.pass(500);
-  assert.match(
-    reported.join(),
-    /^s2 is drained: it may stop\. It keeps its vote.*,CHANGE_REFUSED$/,
-  );
+  assert.match(reported.sort().join(), /^CHANGE_REFUSED,s2 is drained: it may stop\. It keeps/);
 });
 
 test('the drain of the leader goes on at the next one, and holds up no other request', () => {

@@ -9,7 +9,9 @@ import type {
   Plan,
   PlannerInput,
 } from '../../../../src/cluster/membership/planner/plan.ts';
+import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
 import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
+import { acceptRemoval } from '../../../../src/cluster/membership/planner/requests.ts';
 import type { Configuration, MemberId } from '../../../../src/raft/types.ts';
 
 /** The report of a healthy server without a zone, on a machine of its own. */
@@ -22,7 +24,7 @@ export const plainReport: MemberReport = {
   writeMillis: 0,
   loopDelayMillis: 0,
   localHealth: 0,
-  unlinkedVoters: 0,
+  unlinked: [],
 };
 
 /** A member as well as can be. */
@@ -33,6 +35,7 @@ export const well: MemberView = {
   silentForMillis: 0,
   stalledForMillis: 0,
   behindForMillis: 0,
+  unlinkedForMillis: 0,
   crashesAgoMillis: [],
   failuresAgoMillis: [],
   report: plainReport,
@@ -60,6 +63,13 @@ export function stepsOf(made: Plan): string {
   return made.changes
     .map((change) => `${signs[change.op]}${'id' in change ? change.id : ''}`)
     .join(' ');
+}
+
+/** What the planner does next for the removal of a member, or why it does not accept it. */
+export function planRemoval(input: PlannerInput, member: MemberId, force: boolean) {
+  const why = 'removed by the operator';
+  const step = acceptRemoval(input, { member, why, force, mayRejoin: false });
+  return step.kind === 'accepted' ? plan(step.input) : step;
 }
 
 /** One that both witnesses have declared dead for so long. */
@@ -117,6 +127,7 @@ export function world(
     mayTransfer: true,
     lastIndex: 100,
     joinBytes: 3000,
+    removals: [],
     members: new Map(ids.map((id) => [id, views[id] ?? well])),
     policy: { ...defaultPolicy, lagEntriesMax: 50 },
     ...over,

@@ -49,8 +49,6 @@ test('nobody is promoted, and the rule says why', () => {
     [world([1, 2, 3], [4], {}, { drained: [4] }), /drained servers get no vote: s4/],
     [world([1], [2, 3], { 3: silent }), /is kept odd/],
     [world([1, 2, 3], [4, 5], { 2: silent, 3: silent }), /only 1 of 3 voters respond/],
-    // Two live voters of three, and joining servers count as down: two of five is no majority.
-    [world([1, 2, 3], [4, 5], { 2: silent }), /only 2 of the 5 voters/],
   ];
   for (const [input, pattern] of rows) assert.match(reported(input), pattern);
 });
@@ -97,8 +95,8 @@ test('the leader never steps back, wherever it stands', () => {
   }
 });
 
-test('the dead are replaced before anyone else is promoted', () => {
-  assert.is(reported(world([1, 2, 3], [4, 5, 6], { 3: dead })), '-3 +4');
+test('one change replaces the dead, and promotes the other standbys', () => {
+  assert.is(reported(world([1, 2, 3], [4, 5, 6], { 3: dead })), '-3 +4 +5 +6');
 });
 
 test('a rule reads the same from one look to the next', () => {

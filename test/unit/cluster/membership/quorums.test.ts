@@ -4,16 +4,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
 import {
+  hasEvidence,
   oddAtMost,
-  quorumError,
   votersAfter,
   votersLeast,
 } from '../../../../src/cluster/membership/planner/quorums.ts';
-import { tolerated } from '../../../../src/cluster/membership/planner/tolerance.ts';
+import { toleranceOf, tolerated } from '../../../../src/cluster/membership/planner/tolerance.ts';
 import type { MemberChange, MemberId } from '../../../../src/raft/types.ts';
-import { dead, silent, world } from './planner-world.ts';
+import { well, world } from './planner-world.ts';
 
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });
 const demote = (id: MemberId): MemberChange => ({ op: 'demote', id });
@@ -75,41 +74,43 @@ test('the voters after a change', () => {
   for (const [changes, after] of rows) assert.equal(votersAfter(configuration, changes), after);
 });
 
-test('a change needs a live quorum of the old and of the new, new servers counted as down', () => {
-  const rows: readonly [string, PlannerInput, MemberChange[], RegExp | null][] = [
-    ['1 → 3 leans on nobody untried but must', world([1], [2, 3]), [promote(2), promote(3)], null],
-    [
-      '1 → 3 with one of the joining servers silent',
-      world([1], [2, 3], { 2: silent }),
-      [promote(2), promote(3)],
-      null,
-    ],
-    [
-      '1 → 3 with both silent',
-      world([1], [2, 3], { 2: silent, 3: silent }),
-      [promote(2), promote(3)],
-      /only 1 of the 3/,
-    ],
-    ['3 → 5, all well', world([1, 2, 3], [4, 5]), [promote(4), promote(5)], null],
-    [
-      '3 → 5, one silent',
-      world([1, 2, 3], [4, 5], { 2: silent }),
-      [promote(4), promote(5)],
-      /only 2 of the 5/,
-    ],
-    ['a swap of the dead', world([1, 2, 3], [4], { 3: dead }), [demote(3), promote(4)], null],
-    [
-      'a swap of a live one while another is dead',
-      world([1, 2, 3], [4], { 3: dead }),
-      [demote(2), promote(4)],
-      /only 1 of the 3/,
-    ],
-    ['no old quorum', world([1, 2, 3], [4], { 2: dead, 3: dead }), [remove(4)], /only 1 of 3/],
+test('a majority counts only if its voters have links to each other', () => {
+  // Each letter is a voter in the zone of that name. Capitals are behind NATs.
+  const rows = [
+    ['abc', 1, 1],
+    ['aBC', 0, 0],
+    ['abC', 1, 1],
+    ['ABC', -1, 0],
+    ['abcDE', 1, 1],
+    ['aacDE', 1, 0],
+    ['aBCDE', -1, 0],
+  ] as const;
+  for (const [letters, servers, zones] of rows) {
+    const hidden = [...letters].flatMap((letter, id) => (letter < 'a' ? id : []));
+    const working = [...letters].map((zone, id) => {
+      const unlinked = hidden.includes(id) ? hidden.filter((other) => other > id) : [];
+      return { id, zone, host: `${id}`, unlinked };
+    });
+    assert.equal(
+      toleranceOf(working, letters.length),
+      { servers, hosts: Math.max(0, servers), zones },
+      letters,
+    );
+  }
+});
+
+test('a change needs the probe on both majorities, and on every new voter', () => {
+  const rows: readonly [string, MemberId[], MemberId[], boolean][] = [
+    ['all have it', [1, 2, 4], [], true],
+    ['an old voter lacks it', [1, 2, 4], [2], true],
+    ['the leader lacks it', [1, 2, 4], [1], true],
+    ['the new voter lacks it', [1, 2, 4], [4], false],
+    ['the old majority lacks it', [1, 4, 5], [2, 3], false],
+    ['the new majority lacks it', [1, 3], [3], false],
   ];
-  for (const [what, input, changes, pattern] of rows) {
-    const error = quorumError(input, changes);
-    if (pattern === null) assert.is(error, null, what);
-    else assert.match(error ?? '', pattern, what);
+  for (const [what, next, late, expected] of rows) {
+    const views = Object.fromEntries(late.map((id) => [id, { ...well, matchIndex: 99 }]));
+    assert.is(hasEvidence(world([1, 2, 3], [4, 5], views), next, 100), expected, what);
   }
 });
 

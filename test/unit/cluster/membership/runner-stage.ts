@@ -42,6 +42,8 @@ export class Stage {
   readonly silent = new Set<MemberId>();
   /** Members that have received nothing. */
   readonly stalled = new Set<MemberId>();
+  /** Members that answer, but store nothing after this index. */
+  readonly frozen = new Map<MemberId, number>();
   readonly #reports = new Map<string, MemberReport | null>();
   readonly updates = new Map<string, GossipStatus>();
   /** The targets of all transfers. */
@@ -66,7 +68,8 @@ export class Stage {
     this.runner = new MembershipRunner(1, this.#configuration, {
       driver: {
         change: (request: ValueCondition) => this.#change(request),
-        input: ({ ref, to }: { ref: number; to: MemberId }) => {
+        input: ({ type, ref, to }: { type: string; ref: number; to: MemberId }) => {
+          if (type === 'probe') return void this.#index++;
           this.#transferRef = ref;
           this.transfers.push(to);
         },
@@ -136,7 +139,10 @@ export class Stage {
     const others = this.#configuration.members.filter(({ id }) => id !== 1);
     const progress = others.map(({ id }): [MemberId, unknown] => [
       id,
-      { match: this.stalled.has(id) ? 0 : this.#index, recentlyActive: !this.silent.has(id) },
+      {
+        match: this.stalled.has(id) ? 0 : (this.frozen.get(id) ?? this.#index),
+        recentlyActive: !this.silent.has(id),
+      },
     ]);
     return {
       term: 2,

@@ -5,16 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { planLeave } from '../../../../src/cluster/membership/planner/leaving.ts';
 import type { MemberView, PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
 import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
 import type { MemberId } from '../../../../src/raft/types.ts';
-import { deadFor, longDead, silent, well, world } from './planner-world.ts';
+import { deadFor, longDead, planRemoval, silent, well, world } from './planner-world.ts';
 
 /** The rule that keeps the leader from a change, or from taking `member` out. */
 function ruleOf(input: PlannerInput, member: MemberId | null = null): string {
-  const request = { why: 'removed by the operator', force: true };
-  const made = member === null ? plan(input) : planLeave(input, { ...request, member });
+  const made = member === null ? plan(input) : planRemoval(input, member, true);
   return made.kind === 'rest' || made.kind === 'wait' ? made.rule : made.kind;
 }
 
@@ -27,9 +25,8 @@ test('trap 52: with the quorum just lost nothing is added and nobody removed', (
 });
 
 test('trap 52: no change is planned whose own voters could not decide', () => {
-  // 4 takes the place of 2, but has not acknowledged anything as a voter yet, and 3 is silent.
-  const thin = world([1, 2, 3], [4], { 3: silent });
-  assert.match(ruleOf(thin, 2), /only 1 of the 3 voters after the change/);
+  const thin = world([1, 2, 3], [], { 3: silent });
+  assert.match(ruleOf(thin, 2), /only 1 of the 2 voters after the change/);
   assert.is(ruleOf(thin, 3), 'change', 'the silent one may go');
 });
 

@@ -206,25 +206,54 @@ test('a drained voter gives its vote to a standby, and keeps it without one', ()
   ]);
 });
 
-test('the vote of a drained voter waits for a safer standby that is almost ready', () => {
-  const fresh = { ...well, healthyForMillis: 1000 };
-  const failing = { ...fresh, failuresAgoMillis: [1, 2, 3] };
-  const crashing = { ...well, crashesAgoMillis: [1, 2, 3] };
+test('the vote of a drained voter goes to the safest learner, and waits if that is almost ready', () => {
+  const fresh = { ...well, healthyForMillis: 0 };
   const drain = (letters: string, views: Record<number, MemberView>) =>
     world([1, 2, 3], [4, 5], zones(letters, views), { ...three, drained: [3] });
   check([
-    ['in its zone', drain('abcac', { 5: fresh }), /standby will soon be ready/],
-    ['then it moves', drain('abcac', {}), '-3 +5'],
-    ['not for one that is no safer', drain('abccc', { 5: fresh }), '-3 +4'],
-    ['not for long', drain('abcac', { 5: failing }), '-3 +4'],
-    ['not if it has stopped', drain('abcac', { 3: silent, 5: fresh }), '-3 +4'],
-    ['not if it is unhealthy', drain('abcac', { 3: crashing, 5: fresh }), '-3 +4'],
-    ['not without a drain', world([1], [2, 3, 4], zones('abbc', { 4: fresh }), three), '+2 +3'],
+    ['it has just caught up', drain('abcac', { 5: fresh }), '-3 +5'],
+    ['a standby is as safe', drain('abccc', { 4: fresh }), '-3 +5'],
+    ['it was just admitted', drain('abcac', { 5: { ...fresh, matchIndex: 0 } }), /s5 is almost/],
+    ['it has far to go', drain('abcac', { 5: { ...well, matchIndex: 0 } }), '-3 +4'],
+  ]);
+});
+
+test('lasting disks get the majority of the votes, unless the minimum needs more servers', () => {
+  const passing = (...ids: readonly number[]) =>
+    Object.fromEntries(ids.map((id) => [id, reporting({ leavesOnStop: true })]));
+  const one = { policy: { ...defaultPolicy, votersLeast: 1 } };
+  check([
+    ['three of five last', world([1, 2, 3], [4, 5], passing(4, 5)), '+4 +5'],
+    [
+      'two of five',
+      world([1, 2, 3], [4, 5], passing(3, 4, 5)),
+      /leave-on-stop would have too many/,
+    ],
+    ['they take it back', world(five, [], passing(3, 4, 5)), '-4 -5'],
+    ['one of three', world([1], [2, 3], passing(2, 3)), '+2 +3'],
+    ['one is enough', world([1], [2, 3], passing(2, 3), one), /leave-on-stop/],
+    ['none lasts', world([1, 2, 3], [4, 5], passing(...five)), '+4 +5'],
+    ['a standby lasts', world([1, 2, 3], [4], passing(2)), '-2 +4'],
+    ['a dead one is replaced', world([1, 2, 3], [4], { ...passing(4), 3: dead }), '-3 +4'],
+    ['a drained one not', world([1, 2, 3], [4], passing(4), { drained: [3] }), /lasting disk/],
+  ]);
+});
+
+test('a vote moves for a missing link only if that lasts, and a standby has the links', () => {
+  const lacking = (unlinked: number[], unlinkedForMillis = 10_000) => ({
+    ...reporting({ unlinked }),
+    unlinkedForMillis,
+  });
+  const hidden = { 2: lacking([3, 4, 5]), 3: lacking([2, 4, 5]) };
+  check([
+    ['it lasts', world([1, 2, 3], [4], { 2: lacking([3]) }), '-3 +4'],
+    ['for a moment', world([1, 2, 3], [4], { 2: lacking([3], 9999) }), /kept odd/],
+    ['the standbys are behind NATs too', world([1, 2, 3], [4, 5], hidden, three), /already 3/],
+    ['one is not', world([1, 2, 3], [4, 5, 6], hidden, three), '-3 +6'],
   ]);
 });
 
 test('a dead voter is replaced first if another one is drained or unhealthy too', () => {
-  const least = { policy: { ...defaultPolicy, votersLeast: 5 } };
   for (const [gone, other] of [
     [2, 3],
     [3, 2],
@@ -232,7 +261,6 @@ test('a dead voter is replaced first if another one is drained or unhealthy too'
     check([
       ['drained', world([1, 2, 3], [4], { [gone]: dead }, { drained: [other] }), `-${gone} +4`],
       ['crashing', world([1, 2, 3], [4], { [gone]: dead, [other]: crashing }), `-${gone} +4`],
-      ['too few voters', world([1, 2, 3], [4, 5], { [gone]: dead }, least), `-${gone} +4`],
     ]);
   }
 });
@@ -244,7 +272,7 @@ test('fewer voters are never those that store nothing', () => {
   check([
     ['they lag', world(five, [], { 2: lagging, 3: lagging }, three), '-2 -3'],
     ['the leader judges nobody', world(five, [], { 2: full, 3: full }, paused), '-2 -3'],
-    ['they would spread best', world(five, [], inOtherZones, three), /only 1 of the 3 .* store/],
+    ['they would spread best', world(five, [], inOtherZones, three), '-3 -5'],
   ]);
 });
 

@@ -18,17 +18,17 @@ type Times = Readonly<Record<string, number>>;
 const five = configurationOf([1, 2, 3, 4, 5], [6]);
 const joint = { ...configurationOf([1, 2, 3, 4]), voters: [2, 3, 4], votersOutgoing: [1, 2, 3] };
 
-const rows: readonly (readonly [string, Configuration, Times, number | null, number])[] = [
-  ['a single voter is its own majority', configurationOf([1], [2]), { p2: 9 }, 0, 0],
-  ['one of two needs the other', configurationOf([1, 2]), { p2: 9 }, 9, 0],
-  ['the nearest majority counts', five, { p2: 100, p3: 9, p4: 30, p5: 200, p6: 1 }, 30, 0],
-  ['a voter without a link is not near', five, { p2: 100, p5: 200 }, 200, 2],
-  ['there is no time without a majority', five, { p2: 100, p6: 1 }, null, 3],
-  ['outgoing voters count', joint, { p2: 5, p3: 7 }, 7, 1],
-  ['a learner reports nothing', configurationOf([2, 3, 4], [1]), { p2: 5, p3: 7 }, null, 0],
+const rows: readonly (readonly [string, Configuration, Times, number | null, number[]])[] = [
+  ['a single voter is its own majority', configurationOf([1], [2]), { p2: 9 }, 0, []],
+  ['one of two needs the other', configurationOf([1, 2]), { p2: 9 }, 9, []],
+  ['the nearest majority counts', five, { p2: 100, p3: 9, p4: 30, p5: 200, p6: 1 }, 30, []],
+  ['a voter without a link is not near', five, { p2: 100, p5: 200 }, 200, [3, 4, 6]],
+  ['there is no time without a majority', five, { p2: 100, p6: 1 }, null, [3, 4, 5]],
+  ['outgoing voters count', joint, { p2: 5, p3: 7 }, 7, [4]],
+  ['a learner reports nothing', configurationOf([2, 3, 4], [1]), { p2: 5, p3: 7 }, null, []],
 ];
 
-for (const [what, configuration, times, majorityMillis, unlinkedVoters] of rows) {
+for (const [what, configuration, times, majorityMillis, unlinked] of rows) {
   test(`links to the voters: ${what}`, () => {
     const transport = {
       self: 'p1',
@@ -37,7 +37,7 @@ for (const [what, configuration, times, majorityMillis, unlinkedVoters] of rows)
     };
     const tracker = new RoundTripTracker(10, { transport } as RoundTripTrackerDeps);
     tracker.configured(configuration);
-    assert.equal(tracker.links(), { majorityMillis, unlinkedVoters });
+    assert.equal(tracker.links(), { majorityMillis, unlinked });
   });
 }
 
