@@ -264,7 +264,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'fewer-voters-store-nothing',
     file: 'src/cluster/membership/planner/voters.ts',
-    from: "!hasMajority(set, 'stores')",
+    from: "spareOf(set, 'stores') < 0",
     to: 'set.length === 0',
     killer: {
       file: 'unit/cluster/membership/voters.test.ts',

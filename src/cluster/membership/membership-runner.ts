@@ -272,10 +272,8 @@ export class MembershipRunner implements MembershipChanges {
     const found = membersMeantBy(named, input.configuration.members);
     const member = 'code' in found ? undefined : found.at(-1);
     if (member !== undefined) {
-      const isLeaving = [...this.#requests].some(
-        (request) => request.kind === 'removal' && request.member === member.id,
-      );
-      return explainMember(input, member.id, isLeaving);
+      const removes = (one: MemberRequest) => one.kind === 'removal' && one.member === member.id;
+      return explainMember(input, member.id, [...this.#requests].some(removes));
     }
     const report = unknownMember(named, input);
     if (this.#joins.some(({ joiningServer }) => joiningServer.name === named)) {
@@ -549,11 +547,8 @@ export class MembershipRunner implements MembershipChanges {
     request.answer(outcome);
   }
 
-  #propose(
-    { configurationIndex: expected }: CoreStatus,
-    { changes, reason }: Omit<WantedChange, 'kind'>,
-    join: Join | null = null,
-  ): void {
+  #propose(status: CoreStatus, change: Omit<WantedChange, 'kind'>, join: Join | null = null): void {
+    const [{ changes, reason }, expected] = [change, status.configurationIndex];
     const ref = this.#deps.refs.next();
     this.#current = { ref, join, what: reason, index: 0 };
     this.#probe = null;

@@ -337,11 +337,11 @@ class OrderlyWorld {
   #demandWrite(promise: string): void {
     const cluster = this.#cluster;
     const endMillis = cluster.now + recoveryMillis;
-    let isWritten = false;
-    while (!isWritten) {
+    const answers = new Set<boolean>();
+    while (!answers.has(true)) {
       demand(cluster.now < endMillis, () => `${promise}, but no write succeeds`);
       for (const host of this.#running) {
-        this.#at(host, (replica) => replica.execute(put, ({ ok }) => void (isWritten ||= ok)));
+        this.#at(host, (replica) => replica.execute(put, ({ ok }) => answers.add(ok)));
       }
       this.#pass(100);
     }

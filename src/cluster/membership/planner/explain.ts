@@ -85,8 +85,7 @@ function evidenceOf(input: PlannerInput): readonly string[] {
 }
 
 function quorumOf(input: PlannerInput, voters: readonly MemberId[]): QuorumReport {
-  const names = (ids: readonly MemberId[]): readonly string[] =>
-    ids.map((id) => nameOf(input.configuration, id));
+  const names = (ids: readonly MemberId[]) => ids.map((id) => nameOf(input.configuration, id));
   const live = voters.filter((id) => isUp(input, id));
   // Drained and unhealthy voters still vote, but do not count towards the failures that the cluster
   // tolerates.

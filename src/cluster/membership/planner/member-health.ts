@@ -283,8 +283,7 @@ export function isNamesake(input: PlannerInput, id: MemberId, younger: MemberId)
  * `id`. */
 export function hasSuccessor(input: PlannerInput, id: MemberId): boolean {
   const { members } = input.configuration;
-  const name = members.find((member) => member.id === id)?.name;
-  return members.some((other) => other.id > id && other.name === name && isUp(input, other.id));
+  return members.some((other) => isNamesake(input, id, other.id) && isUp(input, other.id));
 }
 
 /**

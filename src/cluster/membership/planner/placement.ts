@@ -69,10 +69,12 @@ export function bestOf<T>(items: Iterable<T>, scoreOf: (item: T) => Score): T | 
   return best?.item;
 }
 
-/** How many of the voters that `counts` may be lost and leave a majority; negative: they are
- * none. */
-export function spareOf(voters: Voters, counts: (voter: Candidate) => boolean): number {
-  return tolerated(voters.filter(counts).length, voters.length);
+/** A property that some voters have. */
+type Trait = 'lasts' | 'works' | 'isUp' | 'stores';
+
+/** How many of the voters with a trait may be lost and leave a majority; -1: they are none. */
+export function spareOf(voters: Voters, trait: Trait): number {
+  return Math.max(-1, tolerated(voters.filter((voter) => voter[trait]).length, voters.length));
 }
 
 /**
@@ -83,8 +85,7 @@ export function spareOf(voters: Voters, counts: (voter: Candidate) => boolean): 
 export function safetyOf(voters: Voters, counted: 'works' | 'answers'): Score {
   const working = voters.filter((voter) => voter[counted]);
   const { zones, hosts, servers } = toleranceOf(working, voters.length);
-  const isDurable = spareOf(voters, ({ lasts }) => lasts) >= 0;
-  return [Number(isDurable), Math.min(zones, 1), hosts, servers];
+  return [Number(spareOf(voters, 'lasts') >= 0), Math.min(zones, 1), hosts, servers];
 }
 
 /**

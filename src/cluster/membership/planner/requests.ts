@@ -13,6 +13,7 @@ import {
   isCatchingUp,
   isDead,
   isDrained,
+  isEligible,
   isReplica,
   isStopping,
   isUp,
@@ -34,43 +35,35 @@ import { votersLeast, whyNoMajority, whyNoQuorum, whyNotStop } from './quorums.t
 import { tolerated } from './tolerance.ts';
 import { nextVoters, placeVoters } from './voters.ts';
 
-/** The request cannot go on now, but soon will without the operator's help. */
-interface Wait {
-  readonly kind: 'wait';
-  readonly rule: string;
-}
-
 /** The next step of a removal or a drain, or the rule that rejects it. */
 export type RequestStep =
-  Accepted | WantedChange | Rest | Wait | { readonly kind: 'done'; readonly message: string };
+  | WantedChange
+  | Rest
+  | { readonly kind: 'done'; readonly message: string }
+  /** The request cannot go on now, but soon will without the operator's help. */
+  | { readonly kind: 'wait'; readonly rule: string }
+  /** The planner is to carry out a removal. `input` contains its wish. */
+  | { readonly kind: 'accepted'; readonly input: PlannerInput };
 
-/** A removal that the planner is to carry out. `input` contains its wish. */
-interface Accepted {
-  readonly kind: 'accepted';
-  readonly input: PlannerInput;
-}
+type Step<Kind> = Extract<RequestStep, { readonly kind: Kind }>;
 
 /** Decides whether a removal becomes the wish of its member now. */
-export function acceptRemoval(before: PlannerInput, removal: Removal): Accepted | Rest | Wait {
+export function acceptRemoval(before: PlannerInput, removal: Removal) {
   const { member } = removal;
   const { voters, learners } = before.configuration;
   const input = { ...before, removals: [...before.removals, removal] };
   const error =
     whyNoQuorum(input) ?? (voters.includes(member) ? whyVoterStays(before, input, removal) : null);
-  if (error === null) return { kind: 'accepted', input };
+  if (error === null) return { kind: 'accepted', input } as const;
   // A learner that was just admitted may not have answered yet.
-  const mayCatchUp = (id: MemberId): boolean =>
-    isCatchingUp(input, id) || !(isUp(input, id) || isDead(input, id) || isReplica(input, id));
-  const coming = learners.find((id) => wishOf(input, id) === 'stay' && mayCatchUp(id));
+  const isOut = (id: MemberId) => [isEligible, isDead, isReplica].some((is) => is(input, id));
+  const coming = learners.find((id) => wishOf(input, id) === 'stay' && !isOut(id));
   if (coming === undefined) return waitOrReject(input, error);
   return wait(`${nameOf(input.configuration, coming)} is still catching up to replace it`);
 }
 
-function whyVoterStays(
-  before: PlannerInput,
-  input: PlannerInput,
-  { member, force }: Removal,
-): string | null {
+function whyVoterStays(before: PlannerInput, input: PlannerInput, removal: Removal): string | null {
+  const { member, force } = removal;
   const { voters } = input.configuration;
   const { ids, error } = nextVoters(input);
   if (voters.length === 1 && (!force || ids.includes(member))) return 'it is the only voter';
@@ -177,10 +170,10 @@ function isUnderWay(plan: Plan): boolean {
 }
 
 /** Rejects a request, unless a member is about to answer that may remove the obstacle. */
-function waitOrReject(input: PlannerInput, rule: string): Rest | Wait {
+function waitOrReject(input: PlannerInput, rule: string): Step<'rest' | 'wait'> {
   return whoIsAwaited(input) === undefined ? rest(rule) : wait(rule);
 }
 
-function wait(rule: string): Wait {
+function wait(rule: string): Step<'wait'> {
   return { kind: 'wait', rule };
 }

@@ -50,7 +50,6 @@ import {
 } from './placement.ts';
 import { nameOf, type Plan, type PlannerInput, rest } from './plan.ts';
 import { hasWrongVoterCount, mayStay, oddAtMost, votersLeast, whyNoQuorum } from './quorums.ts';
-import { toleranceOf } from './tolerance.ts';
 import { failureOf, gainOf, reasonOf, whyNoChange } from './voter-reasons.ts';
 
 /** Everything that the search for the best set of voters depends on. */
@@ -186,17 +185,14 @@ function sizesOf(input: PlannerInput, present: Voters): Pick<Choice, 'sizes' | '
   // A wish adds no vote, because the next servers to stop may need the standbys. Only two voters
   // get a third.
   const most = Math.min(votersWanted, hasWishes(input) ? now + Number(now === 2) : votersWanted);
-  const sizesFrom = (least: number, mayBeTwo: boolean): number[] =>
-    Array.from({ length: most }, (_, at) => at + 1).filter((size) =>
-      size === 2 ? mayBeTwo && mayStay(input, 2) : size >= least && mayStay(input, size),
-    );
+  const all = Array.from({ length: most }, (_, at) => at + 1).filter((n) => mayStay(input, n));
   const leaving = present.filter(({ leaves }) => leaves);
   if (leaving.length > 0) {
     // A server that stops goes in any case. A removal takes no more votes than it must, and is
     // rejected if those that remain are no majority.
     const isFree = leaving.some(({ id }) => isStopping(input, id));
     const least = isFree ? 1 : Math.min(now - leaving.length, 2, most);
-    return { sizes: sizesFrom(least, true), sizeKept: 0 };
+    return { sizes: all.filter((size) => size >= least), sizeKept: 0 };
   }
   // Voters that may come back keep their votes for a long time. Only dead voters are dropped sooner,
   // if `sizeKept` allows that.
@@ -205,30 +201,20 @@ function sizesOf(input: PlannerInput, present: Voters): Pick<Choice, 'sizes' | '
   );
   const usual = Math.min(oddAtMost(now), votersWanted);
   const mustWait = awaited.some(({ id, works }) => works || wishOf(input, id) !== 'stay');
-  const sizeKept = awaited.length > 0 ? usual : 0;
-  return { sizes: sizesFrom(mustWait ? usual : 1, now === 2), sizeKept };
+  const sizes = all.filter((size) => (size === 2 ? now === 2 : !mustWait || size >= usual));
+  return { sizes, sizeKept: awaited.length > 0 ? usual : 0 };
 }
 
 /** All sets of voters that the cluster may have. Without a wish, a set of one or two contains only
  * present voters, because every majority of so few would need the new one. */
 function* allowedSets(choice: Choice): Generator<Voters> {
   const { candidates, present, hasWishes } = choice;
-  const spareDisks = (set: Voters): number =>
-    Math.max(
-      -1,
-      spareOf(set, ({ lasts }) => lasts),
-    );
-  const [lasting, voters] = [spareDisks(present), candidates.filter(({ votes }) => votes)];
+  const [lasting, voters] = [spareOf(present, 'lasts'), candidates.filter(({ votes }) => votes)];
   for (const size of choice.sizes) {
     for (const set of distinctSubsets(size < 3 && !hasWishes ? voters : candidates, size)) {
-      if (hasWishes && !choice.isMiscounted && spareDisks(set) < lasting) continue;
-      const isWorthLess = (): boolean =>
-        toleranceOf(
-          set.filter(({ works }) => works),
-          size,
-        ).zones > 0 ||
-        (lasting < 0 && spareDisks(set) >= 0);
-      if (size >= choice.sizeKept || isWorthLess()) yield set;
+      if (hasWishes && !choice.isMiscounted && spareOf(set, 'lasts') < lasting) continue;
+      const [isDurable, survivesZone] = size < choice.sizeKept ? safetyOf(set, 'works') : [];
+      if (size >= choice.sizeKept || survivesZone || (isDurable && lasting < 0)) yield set;
     }
   }
 }
@@ -248,7 +234,7 @@ function search(choice: Choice): Found {
       bestOf(sets, (set) => [
         -set.filter(({ leaves }) => leaves).length,
         // A cluster that shrinks would rather have too few voters than no majority that runs.
-        Number(shrinks && spareOf(set, ({ works }) => works) >= 0),
+        Number(shrinks && spareOf(set, 'works') >= 0),
         Math.min(set.length, sizeLeast),
         ...scoreOf(set, present.length),
       ]) ?? present;
@@ -264,14 +250,11 @@ function search(choice: Choice): Found {
 function whyNotNow(set: Voters, { present, ...choice }: Choice): string | null {
   const kept = set.filter(({ votes }) => votes).length;
   if (kept === set.length && kept === present.length) return null;
-  const only = (has: 'isUp' | 'stores'): string =>
-    `only ${set.filter((one) => one[has]).length} of the ${set.length} voters after the change`;
-  const hasMajority = (voters: Voters, has: 'isUp' | 'stores'): boolean =>
-    spareOf(voters, (one) => one[has]) >= 0;
-  if (!hasMajority(set, 'isUp')) return `${only('isUp')} respond`;
-  if (hasMajority(present, 'stores') && !hasMajority(set, 'stores')) {
-    return `${only('stores')} store entries`;
-  }
+  const only = (trait: 'isUp' | 'stores'): string =>
+    `only ${set.filter((one) => one[trait]).length} of the ${set.length} voters after the change`;
+  if (spareOf(set, 'isUp') < 0) return `${only('isUp')} respond`;
+  const stopsWrites = spareOf(present, 'stores') >= 0 && spareOf(set, 'stores') < 0;
+  if (stopsWrites) return `${only('stores')} store entries`;
   if (present.some(({ leaves }) => leaves)) return null;
   const isCorrection = choice.isMiscounted && kept === set.length;
   const judges = !choice.hasWishes && kept < present.length && !isCorrection;
@@ -287,8 +270,7 @@ function changesTo(input: PlannerInput, next: Voters): readonly MemberChange[] {
   const coming = next.filter(({ votes }) => !votes).map(({ id }) => id);
   const isReplaced = (id: MemberId): boolean =>
     isDead(input, id) && whyPaused(input) === null && hasSuccessor(input, id);
-  const urgency = (id: MemberId): number =>
-    Number(isReplaced(id)) + Number(failureOf(input, id) !== null);
+  const urgency = (id: MemberId) => Number(isReplaced(id)) + Number(failureOf(input, id) !== null);
   const going = input.configuration.voters
     .filter((id) => next.every((voter) => voter.id !== id))
     .sort((a, b) => urgency(b) - urgency(a));
