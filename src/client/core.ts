@@ -97,7 +97,7 @@ export class ClientCore {
         opened: () => this.#opened(),
         closed: (isReplaced) => this.#closed(isReplaced),
         drained: () => this.#drained(),
-        askedToLeave: () => this.serverChoice.askedToLeave(),
+        askedToLeave: (isStopping) => this.serverChoice.askedToLeave(isStopping),
         statusChanged: () => this.serverChoice.statusChanged(),
         rejected: (error) => this.#rejected(error),
         isNeeded: () => this.#firstOpening !== null || this.#isBusy,

@@ -443,6 +443,7 @@ export class RunningServer implements ServerRun {
     const { leave, timeUp } = handover;
     this.#endWaits();
     await this.#founding;
+    await Promise.all(this.#fronts.all.map((front) => front.askToLeave?.()));
     await Promise.race([new Promise<void>((done) => this.#node.handOver(handover, done)), timeUp]);
     const { members, self } = this.status();
     if (leave && !this.#hasLeft && self.memberId !== null && members.length > 1) {

@@ -74,7 +74,8 @@ export interface Server extends Fleet {
   /** Connects to this server without a socket. `connect({ server })` calls it. */
   dialer(): ClientDialer;
   /**
-   * Hands the leadership and the vote to other servers, for at most six seconds. Then answers
+   * Hands the leadership and the vote to other servers, for at most six seconds unless the
+   * majority needs this server. Then answers
    * waiting requests, and closes the network and the log.
    * @throws QuorateError BAD_REQUEST for wrong options; the server keeps running
    * @example

@@ -48,6 +48,8 @@ export interface Api {
   readonly guardsRanges?: boolean;
   /** Returns how much of each of this API's limits is used, for the metrics. */
   readonly usages?: () => readonly Usage[];
+  /** Called before a stop in order (`Front.askToLeave`). */
+  readonly askToLeave?: () => Promise<void>;
   /** Called before the replica behind this API stops, while open calls can still send messages. */
   readonly leave?: () => void;
   /** The handlers of HTTP GET requests, by path. `token` is the value of the header

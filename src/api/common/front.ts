@@ -14,6 +14,9 @@ export interface Front extends Partial<UsageSource> {
   readonly clients?: number;
   /** Serves clients from this replica from now on. */
   serve(replica: ReplicaApi): void;
+  /** Called before a stop in order. Resolves when the clients have had the time to move.
+   * @default its clients move only at `leave` */
+  askToLeave?(): Promise<unknown>;
   /** Called when the replica is about to stop. Sends the clients to other servers, and serves no
    * client until the next `serve`. Does not wait for requests in progress. */
   leave(): void;

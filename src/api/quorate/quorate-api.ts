@@ -95,6 +95,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     isStrict: true,
     guardsRanges: true,
     usages: () => multiplexers.usages(),
+    askToLeave: () => multiplexers.askToLeave(),
     leave: () => {
       top.stop();
       multiplexers.leave();

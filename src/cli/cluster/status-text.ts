@@ -48,6 +48,7 @@ export async function statusText(status: ClusterStatus): Promise<string> {
   }
   if (status.differingSettings) rows.push(['WARNING', printable(status.differingSettings)]);
   if (status.waitingForSpace) rows.push(['WARNING', printable(status.waitingForSpace)]);
+  if (status.missingLinks) rows.push(['WARNING', printable(status.missingLinks)]);
   if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
   if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
   if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);

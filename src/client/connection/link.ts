@@ -96,7 +96,7 @@ export interface LinkHandlers {
   /** Requests may be sent again, after the stream's queue or the congestion window was full. */
   drained(): void;
   /** The server in use asks the client to move to another server, but still serves it. */
-  askedToLeave(): void;
+  askedToLeave(isStopping: boolean): void;
   /** The status of the server in use has changed. */
   statusChanged(): void;
   /** Every given server has failed, and one has rejected the client's secret or certificate. */
@@ -553,9 +553,9 @@ export class Link {
       this.window.wake();
       if (message.isStatusNew) this.#handlers.statusChanged();
       if (message.goAway === null) continue;
-      const { error, addresses } = message.goAway;
+      const { error, addresses, isStopping } = message.goAway;
       if (error === null) {
-        this.#handlers.askedToLeave();
+        this.#handlers.askedToLeave(isStopping);
         continue;
       }
       this.#targets.recommend(addresses);

@@ -85,6 +85,8 @@ export class ServerChoice implements Receiver {
   /** The last status from the server in use. */
   #status: ClusterStatus | null = null;
   #isAskedToLeave = false;
+  /** Whether the server in use has said that it is about to stop. */
+  #isStopping = false;
   #pause: Timer | null = null;
   #seeking: AbortController | null = null;
   /** When and why this class moved the client to the server in use; null: it did not. */
@@ -115,6 +117,7 @@ export class ServerChoice implements Receiver {
     const [adopted, isForced] = [this.#adopted, !isMove || this.#isAskedToLeave];
     this.#adopted = null;
     this.#isAskedToLeave = false;
+    this.#isStopping = false;
     this.#probeId = 0;
     this.#status = null;
     this.#restMillis = probeEveryMillis;
@@ -130,8 +133,11 @@ export class ServerChoice implements Receiver {
   }
 
   /** The server in use still serves, but asks the client to move. */
-  askedToLeave(): void {
+  askedToLeave(isStopping: boolean): void {
     this.#isAskedToLeave = true;
+    this.#isStopping = isStopping;
+    // In a deploy, one server after the other stops. A pause would make the client miss this move.
+    if (isStopping) this.#failures.delete('away');
     this.#endPause();
     this.#ask();
   }
@@ -233,7 +239,8 @@ export class ServerChoice implements Receiver {
       address === link.address || targets.isTried(address);
     const others = status.members.filter((one) => one !== own && !one.addresses.some(isBad));
     if (goal === 'away') {
-      return this.#isAskedToLeave && shouldBeLeft(status) ? others.filter(isFit) : [];
+      const mustGo = this.#isStopping || (this.#isAskedToLeave && shouldBeLeft(status));
+      return mustGo ? others.filter(isFit) : [];
     }
     if (goal === 'leader') {
       const leader = this.#settings.preferLeader ? status.leader?.memberId : null;

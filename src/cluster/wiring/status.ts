@@ -104,6 +104,7 @@ function statusOfMember(own: ClusterReplica, sources: StatusSources): ClusterSta
     lastIndex: core.lastIndex,
     lastTerm: core.lastTerm,
     ...tolerances(core, members, sources.gossip),
+    ...missingLinks(members, sources.gossip),
     joint: core.votersOutgoing.length > 0,
     configurationIndex: core.configurationIndex,
     machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
@@ -264,6 +265,25 @@ function tolerances(
     hostTolerance: least('hosts'),
     zoneTolerance: members.some(({ zone }) => zone !== null) ? least('zones') : null,
   };
+}
+
+/** Explains a tolerance that is lower than the number of running voters suggests. */
+function missingLinks(
+  members: readonly MemberStatus[],
+  gossip: RecordSource,
+): Pick<ClusterStatus, 'missingLinks'> {
+  const voters = members.filter(({ role, health }) => role === 'voter' && health === 'alive');
+  const lacks = ({ peerId }: MemberStatus, other: MemberStatus): boolean =>
+    gossip.record(peerId)?.unlinked.includes(other.memberId) === true;
+  const pairs = voters.flatMap((one, at) =>
+    voters
+      .slice(at + 1)
+      .filter((other) => lacks(one, other) || lacks(other, one))
+      .map((other) => `${one.name} and ${other.name}`),
+  );
+  if (pairs.length === 0) return {};
+  const todo = 'let every server reach the port of every other';
+  return { missingLinks: `there is no link between ${pairs.slice(0, 6).join(', or ')}: ${todo}` };
 }
 
 /** What only the leader knows about the members. */

@@ -67,7 +67,8 @@ export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
  * report are missing, not null.
  * @throws ProtobufError if the response does not describe its server */
 export function statusOf(response: Decoded<v1.StatusResponse>) {
-  const { backup, differingSettings, waitingForSpace, evictedIds, self, ...rest } = response;
+  const { backup, differingSettings, waitingForSpace, missingLinks, evictedIds, self, ...rest } =
+    response;
   if (self === null) throw new ProtobufError('the status does not describe its server');
   const { run, open, certificates, ...always } = self;
   const reported = {
@@ -79,6 +80,7 @@ export function statusOf(response: Decoded<v1.StatusResponse>) {
     ...(backup && { backup }),
     ...(differingSettings && { differingSettings }),
     ...(waitingForSpace && { waitingForSpace }),
+    ...(missingLinks && { missingLinks }),
     ...(evictedIds.length > 0 && { evictedIds }),
   };
   return { ...rest, ...optional, self: { ...always, ...reported } } as ClusterStatus;

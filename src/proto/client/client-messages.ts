@@ -163,7 +163,7 @@ export interface OtherCluster extends v1.StatusResponse_OtherCluster {}
 export interface ClusterStatus
   extends Omit<
     Decoded<v1.StatusResponse>,
-    'backup' | 'self' | 'differingSettings' | 'waitingForSpace' | 'evictedIds'
+    'backup' | 'self' | 'differingSettings' | 'waitingForSpace' | 'missingLinks' | 'evictedIds'
   > {
   readonly members: readonly MemberStatus[];
   readonly otherClusters: readonly OtherCluster[];
@@ -173,6 +173,8 @@ export interface ClusterStatus
   /** Names the servers that cannot join or catch up until their disks have space, in one line.
    * @default none waits */
   readonly waitingForSpace?: string;
+  /** Names the running voters that have no link to each other, in one line. @default all have one */
+  readonly missingLinks?: string;
   /** The newest members that were evicted, for a damaged server that asks whether it may join
    * again. @internal */
   readonly evictedIds?: readonly number[];

@@ -42,7 +42,8 @@ export function checkCluster(
   }
   const failure = backupAlarm(first.backup);
   if (failure !== null) findings.push(finding('backups', 'problem', failure));
-  const { differingSettings, waitingForSpace } = first;
+  const { differingSettings, waitingForSpace, missingLinks } = first;
+  if (missingLinks) findings.push(finding('peers', 'warning', missingLinks));
   if (waitingForSpace) findings.push(finding('disk', 'warning', waitingForSpace));
   if (differingSettings) findings.push(finding('settings', 'warning', differingSettings));
   for (const other of first.otherClusters) {

@@ -55,6 +55,10 @@ export class ApiFront implements Front {
     this.#stop = () => session.stop();
   }
 
+  askToLeave(): Promise<unknown> {
+    return Promise.all(this.#apis.map((api) => api.askToLeave?.()));
+  }
+
   leave(): void {
     for (const api of this.#apis) api.leave?.();
     this.#apis = [];

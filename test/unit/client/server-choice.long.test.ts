@@ -129,6 +129,35 @@ test('the clients of a drained server move, idle ones too, but operators stay', 
   assert.not.ok(cluster.dials.includes('b:1'), 'it leads, but is drained too');
 });
 
+test('a client leaves each server that is about to stop, and writes on meanwhile', async () => {
+  const { clock, cluster } = world();
+  const [writer, operator] = [cluster.client(), cluster.client()];
+  await clock.until(Promise.all([writer.append('x'), operator.status()]));
+  cluster.handshakeMillis = 50;
+  for (const seq of [2, 3]) {
+    const { address } = writer;
+    const moved = cluster.servers.get(address)?.front.askToLeave() as Promise<unknown>;
+    await clock.elapse(20);
+    assert.equal([(await clock.until(writer.append('x'))).seq, writer.address], [seq, address]);
+    const beganAt = clock.monotonicMillis();
+    await clock.until(moved);
+    assert.ok(clock.monotonicMillis() - beganAt <= 50, 'the server waits only for the move');
+    assert.is.not(writer.address, address);
+    if (seq === 2) assert.is(operator.address, address);
+    await clock.until(writer.get('k'));
+  }
+});
+
+test('a server that is about to stop does not wait long for a client that cannot move', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.append('x'));
+  cluster.handshakeMillis = 60_000;
+  const beganAt = clock.monotonicMillis();
+  await clock.until(cluster.servers.get('a:1')?.front.askToLeave() as Promise<unknown>);
+  assert.equal([clock.monotonicMillis() - beganAt, client.address], [250, 'a:1']);
+});
+
 test('a client that reaches only the drained server keeps its connection', async () => {
   const { clock, cluster } = world();
   for (const address of ['b:1', 'c:1']) cluster.kill(address);

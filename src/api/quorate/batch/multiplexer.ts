@@ -228,8 +228,8 @@ export class Multiplexer
     this.#isStatusNew = true;
   }
 
-  askToLeave(): void {
-    if (!this.#isClosed) this.#send({ goAway: {} });
+  askToLeave(isStopping = false): void {
+    if (!this.#isClosed) this.#send({ goAway: { isStopping } });
   }
 
   /** Called when users or roles have changed. Ends the stream if its login is not valid any more,

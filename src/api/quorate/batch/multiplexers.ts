@@ -8,6 +8,7 @@ import type { Log } from '../../../base/log.ts';
 import { Meters } from '../../../base/metrics/meters.ts';
 import type { Usage } from '../../../base/metrics/usage.ts';
 import { Pacer } from '../../../base/pacer.ts';
+import { isFit } from '../../../proto/client/fit-members.ts';
 import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.ts';
 import { ClientLimit } from '../../admission/client-limit.ts';
 import type { Backend } from '../../common/api.ts';
@@ -58,6 +59,10 @@ export const batchDefaults: Required<BatchOptions> = {
  * milliseconds. */
 const checkMillis = 100;
 
+/** How long a server that is about to stop serves the clients that it has asked to move,
+ * milliseconds: a few handshakes on a busy machine. */
+const moveMillisMax = 250;
+
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
 
 const needsProof: ErrorInfo = {
@@ -92,6 +97,8 @@ export class Multiplexers {
   readonly #open = new Map<Multiplexer, number>();
   #timer: Timer | null = null;
   #rejected = 0;
+  /** Called when a stream has ended; set while clients move away before a stop. */
+  #moved: (() => void) | null = null;
 
   constructor(backend: Backend, options: BatchOptions, deps: MultiplexersDeps) {
     const settings = { ...batchDefaults, ...options };
@@ -106,7 +113,10 @@ export class Multiplexers {
         follows: new ClientLimit('client-follows', settings.followsMax),
         watches: new ClientLimit('client-watches', settings.watchesMax),
       },
-      ended: (multiplexer) => this.#open.delete(multiplexer),
+      ended: (multiplexer) => {
+        this.#open.delete(multiplexer);
+        this.#moved?.();
+      },
     };
     const { replica, clock } = backend;
     const { leaderlessMillisMax } = settings;
@@ -163,6 +173,24 @@ export class Multiplexers {
         this.#deps.limits[kind].usage(all.map(({ open }) => open[kind])),
       ),
     ];
+  }
+
+  /** Asks the clients to connect elsewhere while this server still serves them, so that none of
+   * their calls waits for a handshake. Resolves when they have moved, or are too slow. */
+  askToLeave(): Promise<void> {
+    const { replica, clock } = this.#deps;
+    const { members, self } = replica.status();
+    const hasOthers = members.some((one) => one.memberId !== self.memberId && isFit(one));
+    const asked = [...this.#open.keys()].filter(({ usesData }) => usesData && hasOthers);
+    for (const multiplexer of asked) multiplexer.askToLeave(true);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const late = clock.after(moveMillisMax, resolve);
+    this.#moved = () => {
+      while (asked.length > 0 && !this.#open.has(asked.at(-1) as Multiplexer)) asked.pop();
+      if (asked.length === 0) resolve();
+    };
+    this.#moved();
+    return promise.finally(() => late.cancel());
   }
 
   /** Sends all clients to other servers. */

@@ -302,6 +302,16 @@ test('it says how many servers, hosts and zones may fail', () => {
   }
 });
 
+test('voters without a link are named, and tolerate less', () => {
+  const shown = (unlinked: readonly number[]) => {
+    const records = five.members.map(({ id }) => ({ unlinked: id === 3 ? unlinked : [] }));
+    const { faultTolerance, missingLinks } = statusOf(five, allHeard, 'p1', hearing(records));
+    return [faultTolerance, missingLinks?.split(':')[0]];
+  };
+  assert.equal(shown([6]), [2, undefined], 'a learner does not count');
+  assert.equal(shown([2, 4]), [1, 'there is no link between n2 and n3, or n3 and n4']);
+});
+
 test('a voter that is drained, unhealthy or has a full disk counts as failed', () => {
   const shown = (drainedId: number, unhealthyId: number, fullId: number): number => {
     const members = five.members.map((one) => {

@@ -278,9 +278,10 @@ test('a follower whose disk takes nothing is left alone for a while, and then ge
   assert.is(world.messages('offer').length, 1);
   assert.match(follower.receiver.line ?? '', 'no space for the snapshot');
   follower.directory.fault = null;
+  world.run(2000, () => follower.receiver.line === null);
+  assert.equal([follower.receiver.line, follower.arrived], [null, 0], 'or it is evicted meanwhile');
   world.run(2000, () => follower.arrived > 0);
   assertWhole(follower);
-  assert.is(follower.receiver.line, null);
 });
 
 test('a snapshot that does not read back is sent again', () => {
