@@ -12,8 +12,12 @@ import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 /** How often a learner checks whether it has become a standby, milliseconds. */
 const standbyCheckMillis = 1000;
 
+/** When a voter checks whether links are missing, milliseconds after it has logged its vote. The
+ * voters need two seconds to report that. */
+const linkCheckMillis = 3000;
+
 /** The fields of the cluster's status that `VoteReport` reads. */
-type Votes = Pick<ClusterStatus, 'members' | 'joint' | 'faultTolerance'> & {
+type Votes = Pick<ClusterStatus, 'members' | 'joint' | 'faultTolerance' | 'missingLinks'> & {
   readonly self: Pick<ClusterStatus['self'], 'memberId'>;
 };
 
@@ -35,6 +39,8 @@ export class VoteReport {
    * milliseconds. Infinite: no check is needed. */
   #checkAt = Number.POSITIVE_INFINITY;
   #wasStandby = false;
+  /** When to check for missing links, monotonic milliseconds. */
+  #linksAt = Number.POSITIVE_INFINITY;
 
   constructor(deps: VoteReportDeps) {
     this.#deps = deps;
@@ -54,8 +60,18 @@ export class VoteReport {
   ticked(isCurrent: boolean, votersWanted: number): void {
     this.#hasCaughtUp ||= isCurrent;
     if (!this.#hasCaughtUp) return;
+    const now = this.#deps.clock.monotonicMillis();
     if (this.#isDue) this.#logVote();
-    else if (this.#deps.clock.monotonicMillis() >= this.#checkAt) this.#logStandby(votersWanted);
+    else if (now >= this.#checkAt) this.#logStandby(votersWanted);
+    else if (now >= this.#linksAt) this.#logLinks();
+  }
+
+  /** Takes back the logged tolerance, if the voters turn out not to reach each other. */
+  #logLinks(): void {
+    this.#linksAt = Number.POSITIVE_INFINITY;
+    const { missingLinks: reason, faultTolerance } = this.#deps.status();
+    if (reason === undefined) return;
+    this.#deps.log.warn({ reason, faultTolerance }, 'the cluster may tolerate fewer failures');
   }
 
   #logVote(): void {
@@ -81,6 +97,7 @@ export class VoteReport {
     this.#deps.log.info(fields, `${vote}; the cluster now tolerates ${failures}`);
     this.#checkAt = votes || isReplica ? Number.POSITIVE_INFINITY : 0;
     this.#wasStandby = false;
+    if (votes) this.#linksAt = this.#deps.clock.monotonicMillis() + linkCheckMillis;
   }
 
   #logStandby(votersWanted: number): void {

@@ -70,6 +70,8 @@ export class SelfReport {
    * `distance`, which leaves out the delay of this process. */
   #roundTrips: readonly { readonly measured: number; readonly distance: number }[] = [];
   #majorityMillis: number | undefined;
+  /** The members without a link at the last sample, and those of them that are reported. */
+  #lacked: readonly MemberId[] = [];
   #unlinked: readonly MemberId[] = [];
   #timer: Timer | null = null;
 
@@ -104,7 +106,9 @@ export class SelfReport {
     this.#sampleDisk(replica);
     const { gossip, backups, settings } = this.#deps;
     const { majorityMillis, unlinked } = replica.roundTrips.links();
-    this.#unlinked = unlinked.slice(0, unlinkedMax);
+    // A link counts as missing only at the second sample: a new voter is still dialling at the first.
+    this.#unlinked = unlinked.filter((id) => this.#lacked.includes(id)).slice(0, unlinkedMax);
+    this.#lacked = unlinked;
     this.#sampleRoundTrip(majorityMillis, replica.membership.isLeading);
     const ids = replica.membership.standbys().slice(0, standbysMax);
     gossip.updateRecord({

@@ -173,18 +173,20 @@ test('who is a standby is told at every look, however often that changed between
   assert.equal(stage.stoodBy, [[], [], [4, 7]]);
 });
 
-test('unhealthy members and missing links are told at the next look', () => {
+test('unhealthy members are told at the next look, and missing links at the second', () => {
   const stage = new Stage();
   stage.unhealthy = [{ id: 4, problem: 'behind' }];
   stage.links = { majorityMillis: null, unlinked: [2] };
   stage.rest(1);
-  assert.equal([stage.said[0]?.unhealthy, stage.said[0]?.unlinked], [stage.unhealthy, [2]]);
+  assert.equal([stage.said[0]?.unhealthy, stage.said[0]?.unlinked], [stage.unhealthy, []]);
+  stage.rest(1);
+  assert.equal(stage.said.at(-1)?.unlinked, [2]);
 });
 
-test('a link that returns is told at once, and a new gap only at the next look', () => {
+test('a link that returns is told at once', () => {
   const stage = new Stage();
   stage.links = { majorityMillis: null, unlinked: [2, 3] };
-  stage.rest(1);
+  stage.rest(2);
   stage.links = { majorityMillis: null, unlinked: [3, 4] };
   stage.report.linkUp();
   assert.equal(stage.said.at(-1), { unlinked: [3] });
