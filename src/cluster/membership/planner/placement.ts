@@ -100,9 +100,11 @@ export function scoreOf(voters: Voters, votersNow: number): Score {
   return [
     ...safetyOf(voters, 'works'),
     // Among equally safe sets: drop voters that are gone for good, otherwise keep the number of
-    // voters, prefer lasting disks and proven standbys, and spread the votes evenly over the zones.
+    // voters, prefer working voters, lasting disks and proven standbys, and spread the votes evenly
+    // over the zones.
     -count(({ isGone }) => isGone),
     -Math.abs(voters.length - votersNow),
+    working.length,
     count(({ lasts }) => lasts),
     -count(({ isUntried }) => isUntried),
     -crowding('zone'),
