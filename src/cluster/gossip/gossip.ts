@@ -480,6 +480,7 @@ function firstFacts(self: GossipSelf, wallMillis: number): OwnFacts {
     ...(self.leavesOnStop && { leavesOnStop: true }),
     startedAt: Math.max(0, Math.floor(wallMillis)),
     writeMillis: 0,
+    unlinkedVoters: 0,
     unlinked: [],
     unhealthy: [],
     clusterId: null,

@@ -105,8 +105,8 @@ export class SelfReport {
     if (replica === null) return;
     this.#sampleDisk(replica);
     const { gossip, backups, settings } = this.#deps;
-    const { majorityMillis, unlinked } = replica.roundTrips.links();
-    // A link counts as missing only at the second sample: a new voter is still dialling at the first.
+    const { majorityMillis, unlinkedVoters, unlinked } = replica.roundTrips.links();
+    // A link counts as missing only at the second sample, because a new voter is still dialling.
     this.#unlinked = unlinked.filter((id) => this.#lacked.includes(id)).slice(0, unlinkedMax);
     this.#lacked = unlinked;
     this.#sampleRoundTrip(majorityMillis, replica.membership.isLeading);
@@ -116,6 +116,7 @@ export class SelfReport {
       unhealthy: replica.membership.unhealthy(),
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,
+      unlinkedVoters,
       unlinked: this.#unlinked,
       ...replica.fullMembers.sample(),
       ...backups?.(),

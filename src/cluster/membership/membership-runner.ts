@@ -573,8 +573,8 @@ export class MembershipRunner implements MembershipChanges {
     this.#current = null;
     this.#probe = null;
     for (const request of waiting) {
-      // The caller is told to repeat a drain, which is harmless, and a removal for which this server
-      // may have given its leadership away.
+      // The caller is told to repeat a drain, which is harmless, and a removal for which this
+      // server may have given its leadership away.
       const isRepeated =
         error.code === 'LEADER_CHANGED' &&
         request?.kind !== 'join' &&

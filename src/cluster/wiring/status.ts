@@ -274,7 +274,7 @@ function missingLinks(
 ): Pick<ClusterStatus, 'missingLinks'> {
   const voters = members.filter(({ role, health }) => role === 'voter' && health === 'alive');
   const lacks = ({ peerId }: MemberStatus, other: MemberStatus): boolean =>
-    gossip.record(peerId)?.unlinked.includes(other.memberId) === true;
+    (gossip.record(peerId)?.unlinked ?? []).includes(other.memberId);
   const pairs = voters.flatMap((one, at) =>
     voters
       .slice(at + 1)

@@ -33,6 +33,8 @@ export interface VoterLinks {
   /** The round trip to the nearest majority, milliseconds. Null: this server does not vote, or has
    * no links to a majority. */
   readonly majorityMillis: number | null;
+  /** The number of voters to which this server has no link; 0 if this server is no voter. */
+  readonly unlinkedVoters: number;
   /** The members to which this server has no link: the voters, and then the others from the newest
    * on. Empty if this server is no voter, because only voters link to all members. */
   readonly unlinked: readonly MemberId[];
@@ -73,6 +75,7 @@ export class RoundTripTracker {
     const ofMajority = times.sort((a, b) => a - b)[majority(this.#voters.length + 1) - 1];
     return {
       majorityMillis: this.#isVoter ? (ofMajority ?? null) : null,
+      unlinkedVoters: this.#isVoter ? this.#voters.length - linked.length : 0,
       unlinked: this.#others.flatMap(({ id, peerId }) => (transport.isLinked(peerId) ? [] : id)),
     };
   }

@@ -84,7 +84,10 @@ export const memberRecord = v.object({
   /** Roughly the server's round-trip time to a majority of the voters, milliseconds.
    * @default the server does not vote, or has not measured yet */
   majorityMillis: v.optional(counter),
-  /** The members to which the server has no link, the voters first. Empty unless it votes. */
+  /** The number of voters to which the server has no link. */
+  unlinkedVoters: counter,
+  /** The members to which the server has had no link for a second, the voters first. Empty unless
+   * it votes. */
   unlinked: list(positive, unlinkedMax),
   /** How late the server's event loop runs, milliseconds. */
   loopDelayMillis: cappedAt(loopDelayMillisMax),

@@ -1,7 +1,8 @@
 /**
  * The promises to a server that stops in order. When a leader lets the server exit, no change of
  * voters is open. The server has no vote then, unless no standby could take it or the others are no
- * majority. A lasting disk needs a standby with such a disk. That leader gives the server no vote until one of the two has started again.
+ * majority. A lasting disk needs a standby with such a disk. That leader gives the server no vote
+ * until one of the two has started again.
  */
 
 import type { MemberChange, MemberId } from '../../../src/raft/types.ts';

@@ -1,6 +1,6 @@
 /**
- * Generated worlds of orderly actions (orderly-world.ts). `SEED=1 COUNT=5000` runs more of them, and
- * `COUNT=1` prints the last events of a world that fails.
+ * Generated worlds of orderly actions (orderly-world.ts). `SEED=1 COUNT=5000` runs more of them,
+ * and `COUNT=1` prints the last events of a world that fails.
  */
 
 // time limit: 1800 s

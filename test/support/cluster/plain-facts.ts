@@ -12,6 +12,7 @@ export const plainFacts = {
   role: 'any',
   startedAt: 0,
   writeMillis: 0,
+  unlinkedVoters: 0,
   unlinked: [],
   loopDelayMillis: 0,
   localHealth: 0,

@@ -148,7 +148,7 @@ test('a client leaves each server that is about to stop, and writes on meanwhile
   }
 });
 
-test('a server that is about to stop does not wait long for a client that cannot move', async () => {
+test('a server that is about to stop waits only briefly for a client that is stuck', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   await clock.until(client.append('x'));

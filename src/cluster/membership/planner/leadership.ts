@@ -178,14 +178,11 @@ export function placeLeader(input: PlannerInput, keepsVote: Test): Plan | null {
 function advantageOf(input: PlannerInput, id: MemberId): string | null {
   const { configuration, leader } = input;
   const report = reportOf(input, id);
-  const unlinkedOf = (of: MemberId): number =>
-    configuration.voters.filter((voter) => reportOf(input, of)?.unlinked.includes(voter)).length;
-  const unlinked = unlinkedOf(id);
+  const unlinked = report?.unlinkedVoters ?? 0;
   const silent = configuration.voters.filter((voter) => !isUp(input, voter));
-  const cutOff = missingLinksOf(input, leader).filter((other) => silent.includes(other));
-  if (cutOff.length > 0 && unlinked < unlinkedOf(leader)) {
-    const names = namesOf(configuration, [...new Set(cutOff)]);
-    return `the leader has no link to ${names}, but others have`;
+  const cutOff = silent.filter((voter) => missingLinksOf(input, leader).includes(voter));
+  if (cutOff.length > 0 && unlinked < (reportOf(input, leader)?.unlinkedVoters ?? 0)) {
+    return `the leader has no link to ${namesOf(configuration, cutOff)}, but others have`;
   }
   if (unlinked > silent.length) return null;
   const rank = leadRankOf(input, id) - leadRankOf(input, leader);

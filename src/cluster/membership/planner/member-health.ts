@@ -223,7 +223,7 @@ export function locationOf(input: PlannerInput, id: MemberId): Location {
 
 /**
  * The members to which a member has had no link for so long that votes may move for it. Only voters
- * link to all members. So two learners that each lack a link to a voter count as unlinked: otherwise
+ * link to all members. So two learners that each lack a link to a voter count as unlinked, or
  * the votes would go round and round among servers behind NATs.
  */
 export function missingLinksOf(input: PlannerInput, id: MemberId): readonly MemberId[] {

@@ -33,6 +33,7 @@ export type MemberReport = Pick<
   | 'loopDelayMillis'
   | 'localHealth'
   | 'majorityMillis'
+  | 'unlinkedVoters'
   | 'unlinked'
   | 'leavesOnStop'
 >;

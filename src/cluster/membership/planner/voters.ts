@@ -1,8 +1,8 @@
 /**
  * Chooses the voters. Every change of voters comes from the one search of this file, for the best
- * set (placement.ts) that the cluster can change to now. It grows a cluster, replaces failed voters,
- * spreads the votes over zones, and meets the wishes of all members that stop, are drained or leave,
- * in one joint change.
+ * set (placement.ts) that the cluster can change to now. It grows a cluster, replaces failed
+ * voters, spreads the votes over zones, and meets the wishes of all members that stop, are drained
+ * or leave, in one joint change.
  *
  * Invariants: the old and the new voters each have a majority that responds. A change never lowers
  * what the cluster tolerates at that moment, unless a member leaves or the policy demands another
@@ -58,8 +58,8 @@ interface Choice {
   readonly present: Voters;
   /** The numbers of voters that are allowed. */
   readonly sizes: readonly number[];
-  /** A set with fewer voters than this must survive the loss of a zone, or give the majority back to
-   * lasting disks. */
+  /** A set with fewer voters than this must survive the loss of a zone, or give the majority back
+   * to lasting disks. */
   readonly sizeKept: number;
   /** The operator's minimum of voters. Reaching the minimum comes before the goals of `scoreOf`. */
   readonly sizeLeast: number;
@@ -194,8 +194,8 @@ function sizesOf(input: PlannerInput, present: Voters): Pick<Choice, 'sizes' | '
     const least = isFree ? 1 : Math.min(now - leaving.length, 2, most);
     return { sizes: all.filter((size) => size >= least), sizeKept: 0 };
   }
-  // Voters that may come back keep their votes for a long time. Only dead voters are dropped sooner,
-  // if `sizeKept` allows that.
+  // Voters that may come back keep their votes for a long time. Only dead voters are dropped
+  // sooner, if `sizeKept` allows that.
   const awaited = present.filter(
     ({ id, answers, isGone }) => !answers && !isGone && !isLongFailed(input, id),
   );

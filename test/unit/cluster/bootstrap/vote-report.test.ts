@@ -44,15 +44,19 @@ test('a server says that it does not vote, and later what its cluster tolerates'
 });
 
 test('a voter takes its word back, once, if links turn out to be missing', () => {
-  for (const [missing, warnings] of [[{}, 0], [{ missingLinks: 'no link' }, 1]] as const) {
-    const log = new EventLog();
+  for (const [missing, warnings] of [
+    [{}, 0],
+    [{ missingLinks: 'no link' }, 1],
+  ] as const) {
+    const warned: string[] = [];
+    const log = { ...silentLog, warn: (_: unknown, event: string) => void warned.push(event) };
     let now = 0;
     const members = [{ memberId: 1, role: 'voter', health: 'alive' } as MemberStatus];
     const votes = { members, joint: false, faultTolerance: 1, self: { memberId: 1 } };
     const status = () => ({ ...votes, ...(now >= 2000 && missing) });
     const report = new VoteReport({ clock: { monotonicMillis: () => now }, log, status });
     for (; now < 10_000; now += 100) report.ticked(true, 5);
-    assert.equal(log.events.slice(1), Array(warnings).fill('the cluster may tolerate fewer failures'));
+    assert.equal(warned.length, warnings);
   }
 });
 

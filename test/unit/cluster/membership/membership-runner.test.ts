@@ -91,7 +91,7 @@ test('the leader hands over before it goes, and the caller is sent to the next o
   assert.equal(reported, ['NOT_LEADER']);
 });
 
-test('a leader whose hand-over does not come about gives up its vote, and the removal goes on', () => {
+test('a leader whose hand-over fails gives up its vote, and the removal goes on', () => {
   const stage = new Stage([1, 2, 3], [4]);
   stage.pass(6000);
   const { take, reported } = answer();

@@ -24,6 +24,7 @@ export const plainReport: MemberReport = {
   writeMillis: 0,
   loopDelayMillis: 0,
   localHealth: 0,
+  unlinkedVoters: 0,
   unlinked: [],
 };
 

@@ -83,7 +83,7 @@ for (const [what, input, member, expected] of rows) {
   test(`a stop: ${what}`, () => assert.is(step(input, member), expected));
 }
 
-test('no member exits during a change, and one that the majority needs stays until it is stuck', () => {
+test('no member exits during a change, and one that is needed stays until that is stuck', () => {
   const verdict = (input: PlannerInput, member: number, isStuck = false) =>
     stopVerdict(input, { member, waitedMillis: 9000, plan: null, isStuck });
   assert.is(verdict(world(three, [4], { 4: stops }), 4), 'wait');

@@ -206,7 +206,7 @@ test('a drained voter gives its vote to a standby, and keeps it without one', ()
   ]);
 });
 
-test('the vote of a drained voter goes to the safest learner, and waits if that is almost ready', () => {
+test('a drained voter’s vote goes to the safest learner, and waits if that is almost ready', () => {
   const fresh = { ...well, healthyForMillis: 0 };
   const drain = (letters: string, views: Record<number, MemberView>) =>
     world([1, 2, 3], [4, 5], zones(letters, views), { ...three, drained: [3] });

@@ -37,7 +37,8 @@ for (const [what, configuration, times, majorityMillis, unlinked] of rows) {
     };
     const tracker = new RoundTripTracker(10, { transport } as RoundTripTrackerDeps);
     tracker.configured(configuration);
-    assert.equal(tracker.links(), { majorityMillis, unlinked });
+    const unlinkedVoters = unlinked.filter((id) => !configuration.learners.includes(id)).length;
+    assert.equal(tracker.links(), { majorityMillis, unlinkedVoters, unlinked });
   });
 }
 
