@@ -51,7 +51,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/wiring/cluster-node.ts',
     from: 'void deps.secrets.greet(address, this.greeting);',
     to: 'void address;',
-    killer: { file: 'sim/scenarios/default-start.long.test.ts', test: 'the address of the first' },
+    killer: { file: 'sim/scenarios/default-start.long.test.ts', test: 'has heard a knock' },
     why: 'a first server with a new disk and a new home creates a second cluster',
   },
   {
@@ -70,7 +70,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/rules/first-start.ts',
     from: '(!mayJoin || isNamesake)',
     to: '!mayJoin',
-    killer: { file: 'sim/scenarios/discovery.long.test.ts', test: 'of two servers with one name' },
+    killer: { file: 'unit/cluster/bootstrap/first-start.test.ts', test: 'name has a lower key' },
     why: 'two servers with the same name, of different owners, join one cluster',
   },
   {
