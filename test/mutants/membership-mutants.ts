@@ -337,7 +337,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'world-where-votes-go-to-passing-disks',
     file: 'src/cluster/membership/planner/member-health.ts',
-    from: "report?.leavesOnStop !== true && wishOf(input, id) !== 'leave'",
+    from: 'report?.leavesOnStop !== true',
     to: 'report !== undefined',
     killer: { file: 'sim/scenarios/orderly-worlds.long.test.ts', test: 'worse off than crashes' },
     why: 'a cluster that stops in turn leaves its votes on disks that do not come back',
