@@ -4,24 +4,28 @@
  * (planner/requests.ts). So no leader keeps a request, and a change of leader loses nothing.
  *
  * Invariants: the server waits only while a leader can still do something for it, so a whole
- * cluster stops quickly, together or in turn. Its time limit begins anew whenever the leader needs
- * it. Source: docs/adr/0010.
+ * cluster stops quickly, together or in turn. Its time limit begins anew whenever the majority
+ * needs it. Source: docs/adr/0010.
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { isVoter, voteResult } from '../../raft/configuration/quorum.ts';
-import { type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
+import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { Gossip } from '../gossip/gossip.ts';
 import type { Control } from '../operator/control.ts';
 import type { ClusterReplica } from './membership-runner.ts';
 import type { StopVerdict } from './planner/requests.ts';
 
-/** The longest time from the call of a stop, or from when the leader last needed the server, to the
- * end of its handover, milliseconds. With the three seconds for closing, this fits the ten seconds
- * of grace that Docker gives. */
+/** The longest time from the call of a stop, or from when the majority last needed the server, to
+ * the end of its handover, milliseconds. With the three seconds for closing, this fits the ten
+ * seconds of grace that Docker gives. */
 export const handOverMillisMax = 6000;
+
+/** For how long a server waits for an election that needs its vote, milliseconds. With disks that
+ * take seconds for a write, an election needs several rounds. */
+const electionMillisMax = 30_000;
 
 /** The pause between two questions to the leader, milliseconds: about the time of one step. */
 const askEveryMillis = 10;
@@ -89,21 +93,25 @@ export class OrderlyStop {
       return this.stop();
     const { configuration, leader: id } = replica.core;
     const leader = configuration.members.find((one) => one.id === id && this.#isReached(one));
-    if (!this.#hasMajority(replica, leader !== undefined)) return this.stop();
-    if (leader !== undefined) this.#ask(replica, leader);
+    // With a leader, a missing link proves nothing, because the leader may reach that voter.
+    const runs = (one: MemberInfo) => (leader ? !this.#hasStopped(one) : this.#isReached(one));
+    if (!hasMajority(configuration, runs)) return this.stop();
+    const waitedMillis = Math.round(this.#deps.clock.monotonicMillis() - this.#begunAt);
+    if (leader !== undefined) return this.#ask(replica, leader, waitedMillis);
     // The successor to which this server has just given the leadership may need its vote.
-    else if (!replica.membership.isTransferring && !this.#hasWork(replica)) this.stop();
+    if (!replica.membership.isTransferring && !this.#hasWork(replica)) return this.stop();
+    const stays = (one: MemberInfo) => runs(one) && this.#recordOf(one)?.phase === 'running';
+    const isNeeded = !hasMajority(configuration, stays) && configuration.members.some(stays);
+    if (isNeeded && waitedMillis < electionMillisMax) this.#obey('needed', waitedMillis);
   }
 
-  #ask(replica: ClusterReplica, leader: MemberInfo): void {
-    const { clock, control } = this.#deps;
-    const waitedMillis = Math.round(clock.monotonicMillis() - this.#begunAt);
+  #ask(replica: ClusterReplica, leader: MemberInfo, waitedMillis: number): void {
     if (leader.id === replica.identity.memberId) {
       return this.#obey(replica.membership.askToExit(leader.id, waitedMillis), waitedMillis);
     }
     if (this.#asked === leader.id) return;
     this.#asked = leader.id;
-    control.askToStop(leader.id, waitedMillis, (verdict) => {
+    this.#deps.control.askToStop(leader.id, waitedMillis, (verdict) => {
       if (this.#asked === leader.id) this.#asked = noMember;
       this.#obey(verdict, waitedMillis);
     });
@@ -122,21 +130,12 @@ export class OrderlyStop {
   #hasWork({ core: { configuration }, identity }: ClusterReplica): boolean {
     const votes = isVoter(configuration, identity.memberId);
     return configuration.members.some((one) => {
-      const { phase = 'running', role } = this.#deps.gossip.record(one.peerId) ?? {};
+      const { phase = 'running', role } = this.#recordOf(one) ?? {};
       const mayVote = phase === 'running' && one.drained !== true && role !== 'replica';
       const mayTakeVote = mayVote && configuration.learners.includes(one.id);
       const isOwn = one.id === identity.memberId;
       return this.#isReached(one) && (phase === 'leaving' ? isOwn || votes : votes && mayTakeVote);
     });
-  }
-
-  /** Whether enough voters run to make a decision. With a leader, a missing link proves nothing,
-   * because the leader may reach that voter. */
-  #hasMajority({ core: { configuration } }: ClusterReplica, hasLeader: boolean): boolean {
-    const runs = configuration.members.map(
-      (one) => [one.id, hasLeader ? !this.#hasStopped(one) : this.#isReached(one)] as const,
-    );
-    return voteResult(configuration, new Map(runs)) === 'won';
   }
 
   #isReached(member: MemberInfo): boolean {
@@ -145,7 +144,17 @@ export class OrderlyStop {
     return transport.isLinked(member.peerId) && !this.#hasStopped(member);
   }
 
-  #hasStopped({ peerId }: MemberInfo): boolean {
-    return this.#deps.gossip.record(peerId)?.leaving === true;
+  #hasStopped(member: MemberInfo): boolean {
+    return this.#recordOf(member)?.leaving === true;
   }
+
+  #recordOf({ peerId }: MemberInfo) {
+    return this.#deps.gossip.record(peerId);
+  }
+}
+
+/** Whether the members that `count` are enough to make a decision. */
+function hasMajority(configuration: Configuration, counts: (one: MemberInfo) => boolean): boolean {
+  const votes = new Map(configuration.members.map((one) => [one.id, counts(one)]));
+  return voteResult(configuration, votes) === 'won';
 }

@@ -51,7 +51,7 @@ test('a voter takes its word back, once, if links turn out to be missing', () =>
     const warned: string[] = [];
     const log = { ...silentLog, warn: (_: unknown, event: string) => void warned.push(event) };
     let now = 0;
-    const members = [{ memberId: 1, role: 'voter', health: 'alive' } as MemberStatus];
+    const members = [{ memberId: 1, role: 'voter', health: 'alive', addresses: [] } as never];
     const votes = { members, joint: false, faultTolerance: 1, self: { memberId: 1 } };
     const status = () => ({ ...votes, ...(now >= 2000 && missing) });
     const report = new VoteReport({ clock: { monotonicMillis: () => now }, log, status });
