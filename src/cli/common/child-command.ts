@@ -34,7 +34,7 @@ const outliveMillisMax = 10_000;
 /** Time between two checks of how long a lease certainly lasts, milliseconds. */
 const checkMillis = 50;
 
-/** Time between two searches for processes of other users, milliseconds. Each reads all of /proc. */
+/** Time between searches for processes of other users, milliseconds. Each reads all of /proc. */
 const foreignMillis = 250;
 
 /** The exit code of shells for a command that was not found. */

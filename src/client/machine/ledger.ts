@@ -121,7 +121,7 @@ export class Ledger {
     if (!this.#expiring.get(second)?.add(name)) this.#expiring.set(second, new Set([name]));
   }
 
-  /** Forgets the results whose time is over. A name that was used again is also in a later second. */
+  /** Forgets the expired results. A name that was used again is also in a later second. */
   #expire(nowSecond: number): void {
     const { keys, batches } = this.books;
     this.#expiring.editRange(0, nowSecond, true, (second, names) => {

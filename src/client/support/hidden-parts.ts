@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 
-/** Describes the part of a built-in or plain object that no copy would have; null: there is none. */
+/** Describes the part of a built-in or plain object that a copy would lack; null: there is none. */
 export function hiddenPartOf(value: object): string | null {
   const isEnumerable = (key: symbol) => Object.prototype.propertyIsEnumerable.call(value, key);
   if (Object.getOwnPropertySymbols(value).some(isEnumerable)) return 'a symbol as a key';

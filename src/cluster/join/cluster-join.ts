@@ -50,7 +50,7 @@ export class ClusterJoin {
     this.#isStopped = true;
   }
 
-  /** Asks the next of these linked members, if a request is due. Its refusal becomes its `problem`. */
+  /** Asks the next of these linked members, if that is due. A refusal becomes its `problem`. */
   ask(members: readonly Sighting[]): void {
     const { peers, requests, transport, directory, clock, log, fatal, joined } = this.#deps;
     const member = members[this.#failures % members.length];

@@ -126,7 +126,7 @@ export class OrderlyStop {
     this.#deps.log.warn({}, 'this server stays until its vote has moved: the majority needs it');
   }
 
-  /** Whether a leader might change anything for this server, or need it for a member that leaves. */
+  /** Whether a leader might change anything for this server, or need it for a leaving member. */
   #hasWork({ core: { configuration }, identity }: ClusterReplica): boolean {
     const votes = isVoter(configuration, identity.memberId);
     return configuration.members.some((one) => {

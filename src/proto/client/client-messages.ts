@@ -173,7 +173,7 @@ export interface ClusterStatus
   /** Names the servers that cannot join or catch up until their disks have space, in one line.
    * @default none waits */
   readonly waitingForSpace?: string;
-  /** Names the running voters that have no link to each other, in one line. @default all have one */
+  /** Names the running voters without a link to each other, in one line. @default all have one */
   readonly missingLinks?: string;
   /** The newest members that were evicted, for a damaged server that asks whether it may join
    * again. @internal */

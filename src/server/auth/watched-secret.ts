@@ -20,7 +20,7 @@ interface UsedSecret {
   change(secret: NetworkSecret): void;
 }
 
-/** Gives a server the keys of its secret file whenever they change, until the timer is cancelled. */
+/** Gives a server the keys of its secret file when they change, until the timer is cancelled. */
 export function watchSecret(used: UsedSecret, clock: Pick<Clock, 'after'>, log: Log): Timer {
   // A pipe has given its secret once, and a further read could take the input of the program.
   const { secretFile: first } = used.config;

@@ -14,7 +14,7 @@ export function isMachineStream(name: string): boolean {
   return layout.test(name);
 }
 
-/** If an append is the head of a snapshot: the first record that the machine needs of each stream. */
+/** For the head of a snapshot: the first record that the machine needs of each stream. */
 export function neededAfter({ stream, key, records }: AppendOp): readonly [string, number][] {
   const [, prefix, kind] = (key === 'head' && layout.exec(stream)) || [];
   if (kind !== 'snapshots') return [];
