@@ -81,5 +81,6 @@ export class Talker extends BatchLine {
 
 /** The message that sends a client away, as the client decodes it. */
 export function goAwayOf(error: ErrorInfo, addresses: readonly string[]) {
-  return { error: { expected: null, retryAfterMillis: null, leader: null, ...error }, addresses };
+  const hints = { expected: null, retryAfterMillis: null, leader: null };
+  return { error: { ...hints, ...error }, addresses, isStopping: false };
 }
