@@ -98,8 +98,8 @@ export function placeVoters(input: PlannerInput): Plan {
     const stays = wishOf(input, leader) === 'stay';
     const phrase = `${nameOf(configuration, leader)} ${stays ? why : 'is leaving'}`;
     const transfer = transferTo(input, ids, phrase);
-    // A leader that must go and finds no successor demotes itself, and then steps down.
-    if (stays || transfer.kind === 'transfer') return transfer;
+    // No wish waits for a successor. Without one, the leader demotes itself, and then steps down.
+    if (transfer.kind === 'transfer' || (stays && !hasWishes(input))) return transfer;
   }
   const changes = changesTo(input, next);
   const reason = reasonOf(input, changes, next);

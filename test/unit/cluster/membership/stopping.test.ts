@@ -61,6 +61,12 @@ const rows: readonly (readonly [string, PlannerInput, number, string])[] = [
   ],
   ['two voters get a third', world([1, 2], [4], { 2: stops }), 2, '+4'],
   ['a leader first hands over', world(three, [4], { 1: stops, 2: stops }), 1, '>3'],
+  [
+    'no vote waits for a leader that finds no successor',
+    world(three, [4, 5], { 1: passing, 2: stops }, { mayTransfer: false }),
+    2,
+    '-2 +4 -1 +5',
+  ],
   ['the only voter is replaced', world([1], [2], { 1: stops }), 1, '-1 +2'],
   ['all voters at once', world(three, [4, 5, 6], allStop), 1, '-1 +4 -2 +5 -3 +6'],
   ['a leader exits last', world(three, [], allStop), 1, 'wait'],
