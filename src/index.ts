@@ -72,5 +72,4 @@ export type * from './server/fleet/fleet.ts';
 export type { ReadyOptions } from './server/readiness.ts';
 export type { Server } from './server/server.ts';
 export type { ServerConfig } from './server/settings/config.ts';
-export type { StopOptions } from './server/stopping.ts';
-export type { ServerEnd } from './server/supervisor.ts';
+export type { ServerEnd, StopOptions } from './server/stopping.ts';

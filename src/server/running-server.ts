@@ -60,7 +60,8 @@ import { memoryBudget } from './settings/memory-budget.ts';
 import { policyOf, replicaOptions } from './settings/replica-options.ts';
 import { hasPeers, seedSources } from './settings/seed-sources.ts';
 import { clusterNameDefault } from './settings/settings.ts';
-import type { Handover, RunHints, ServerRun, ServerRunEnd } from './supervisor.ts';
+import type { Handover } from './stopping.ts';
+import type { RunHints, ServerRun, ServerRunEnd } from './supervisor.ts';
 
 /** Size of the random run id, which distinguishes two processes of one data directory, bytes. */
 const runIdBytes = 8;

@@ -39,8 +39,8 @@ import { type RunDeps, RunningServer } from './running-server.ts';
 import { ServerSecret } from './secret/server-secret.ts';
 import type { ServerConfig } from './settings/config.ts';
 import { settingsSummary } from './settings/settings-summary.ts';
-import { type StopOptions, type Stopping, stoppingOf } from './stopping.ts';
-import { type ServerEnd, Supervisor } from './supervisor.ts';
+import { type ServerEnd, type StopOptions, type Stopping, stoppingOf } from './stopping.ts';
+import { Supervisor } from './supervisor.ts';
 import { tracesOf } from './traces/trace-settings.ts';
 
 /** What the program around a server provides. @internal */

@@ -9,7 +9,6 @@ import * as v from 'valibot';
 import { flag, optionsOf } from '../base/arguments.ts';
 import { nodeClock } from '../base/node-clock.ts';
 import { handOverMillisMax } from '../cluster/membership/orderly-stop.ts';
-import type { Supervisor } from './supervisor.ts';
 
 /** Options of `server.stop()`. */
 export interface StopOptions {
@@ -23,6 +22,24 @@ export interface StopOptions {
 
 const stopOptions = optionsOf<StopOptions>()({ leave: v.optional(flag) });
 
+/** How a server ended. */
+export interface ServerEnd {
+  /** `stopped`: on request; `removed`: by the cluster. */
+  readonly reason: 'stopped' | 'removed';
+  /** The reason for the end, in one line for people. */
+  readonly message: string;
+}
+
+/** How a server hands over before it stops on request. The library's types include this file, so it
+ * must not import those of the cluster, which need other packages. */
+export interface Handover {
+  readonly leave: boolean;
+  /** Resolves when the server must wait no longer. */
+  readonly timeUp: Promise<void>;
+  /** Makes the time limit begin anew. */
+  readonly extend: () => void;
+}
+
 /** The functions that stop a server. */
 export interface Stopping {
   /** Stops the server. A later call waits for the first, whatever its options are. */
@@ -35,7 +52,7 @@ export interface Stopping {
 
 /** Makes the functions that stop a server. @param finishBackups ships the last writes */
 export function stoppingOf(
-  supervisor: Pick<Supervisor, 'stop'>,
+  supervisor: { stop(handover: Handover): Promise<void> },
   leaveOnStop: boolean,
   finishBackups: () => Promise<void> | undefined,
 ): Stopping {

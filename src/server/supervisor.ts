@@ -11,11 +11,11 @@
  */
 
 import type { UsageSource } from '../base/metrics/usage.ts';
-import type { HandoverCaller } from '../cluster/membership/orderly-stop.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import type { Neighbour } from '../transport/messages/greeting.ts';
 import type { KeptSecret } from '../transport/network/kept-secrets.ts';
 import type { ClientStream } from '../transport/transport.ts';
+import type { Handover, ServerEnd } from './stopping.ts';
 
 /** What a server passes on to itself when it restarts within its process. */
 export interface RunHints {
@@ -42,12 +42,6 @@ export interface ServerRunEnd extends RunHints {
   readonly reason: 'stopped' | 'removed' | 'evicted' | 'gaveUp' | 'adopted' | 'damaged';
   /** The reason for the end, in one line for people. */
   readonly message: string;
-}
-
-/** How a server hands over before it stops on request. */
-export interface Handover extends HandoverCaller {
-  /** Resolves when the server must wait no longer. */
-  readonly timeUp: Promise<void>;
 }
 
 /** One run of a server: from opening its log and its network until closing them. */
@@ -90,14 +84,6 @@ export interface SupervisorDeps {
    * its process. */
   readonly close: () => Promise<void>;
   readonly fatal: (reason: string) => void;
-}
-
-/** How a server ended. */
-export interface ServerEnd {
-  /** `stopped`: on request; `removed`: by the cluster. */
-  readonly reason: 'stopped' | 'removed';
-  /** The reason for the end, in one line for people. */
-  readonly message: string;
 }
 
 /** Starts a server, and restarts it within the process after an eviction, a repair or a change of
