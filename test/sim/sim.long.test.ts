@@ -150,14 +150,16 @@ test('a third of the worlds have zones, which change only their size and policy'
 });
 
 test('a world without directed kinds is not touched by the director', async () => {
-  const without = new Set<FaultClass>(directedClasses);
-  const quiet = await inMacroTask(() => runSeed(options(2, { without, traceLines: 5000 })));
-  assert.not(quiet.trace.some((line) => line.includes('director')));
-  const kinds = directedClasses.filter((kind) => kind !== 'figure8');
-  const busy = options(2, { without: new Set<FaultClass>(kinds), traceLines: 5000 });
-  const directed = await inMacroTask(() => runSeed(busy));
-  assert.ok(directed.faults.includes('figure8'));
-  assert.ok(directed.trace.some((line) => line.includes('director: figure 8')));
+  const has = async (text: string, seed: number, kinds: readonly FaultClass[]) => {
+    const run = options(seed, { without: new Set(kinds), traceLines: 5000 });
+    return (await inMacroTask(() => runSeed(run))).trace.some((line) => line.includes(text));
+  };
+  // The script waits for a moment that not every world has. Which ones do changes with the code.
+  const others = directedClasses.filter((kind) => kind !== 'figure8');
+  let seed = 2;
+  while (!(await has('director: figure 8', seed, others)))
+    assert.ok(++seed < 20, 'the director never plays figure 8');
+  assert.not(await has('director', seed, directedClasses));
 });
 
 test('neighbouring seeds give different worlds', async () => {

@@ -331,7 +331,7 @@ test('wrong requests are rejected, and the server goes on', async () => {
   const rows: readonly (readonly [string, object, string?])[] = [
     ['Append', {}],
     ['Append', { stream: 'a\nb', records: [key] }],
-    ['Append', { records: [Buffer.alloc(1_100_000)] }, 'TOO_LARGE'],
+    ['Append', { records: [Buffer.alloc(1_100_000)] }, 'TOO_LARGE 1048576'],
     ['Append', { stream: 's'.repeat(70_000), records: [key] }],
     ['Append', { records: [key], fence: { key } }],
     ['Read', { from_seq: '18446744073709551615' }],
@@ -341,7 +341,7 @@ test('wrong requests are rejected, and the server goes on', async () => {
     ['Put', {}],
     ['Put', { key, idempotency_key: 'a\nb' }],
     ['Put', { key: Buffer.alloc(300_000), idempotency_key: 'a' }],
-    ['Put', { key, value: Buffer.alloc(1_100_000) }, 'TOO_LARGE'],
+    ['Put', { key, value: Buffer.alloc(1_100_000) }, 'TOO_LARGE 1048576'],
     ['Put', { key, lease: 1, ttl_millis: 1000 }],
     ['Get', {}],
     ['Get', { key, prefix: true, after: bytes('a') }],

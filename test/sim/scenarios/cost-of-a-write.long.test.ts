@@ -39,6 +39,8 @@ function newClient({ world, leader, hosts }: CalmCluster, { isSpread }: Load, at
 /** Each client begins its next write when the last one is answered. */
 function costOf(cluster: CalmCluster, load: Load): Cost {
   const { world, hosts } = cluster;
+  // A follower combines writes only once it knows the round trips of the voters.
+  cluster.pass(1000);
   let [writes, serverMessages, clientMessages] = [0, 0, 0];
   world.network.onSent = (_host, packet) => {
     if (packet.kind === 'frames' && packet.channel === 'client') clientMessages += 1;
@@ -73,7 +75,7 @@ const rows: readonly (readonly [string, number, number, boolean, Cost])[] = [
   ['one write at a time', 3, 1, false, limits(4.7, 2.1, 1.05, 3.3)],
   ['one write at a time', 5, 1, false, limits(6.2, 2.1, 1.05, 3.9)],
   ['100 clients at the leader', 3, 100, false, limits(0.046, 2.2, 0.011, 0.034)],
-  ['100 clients at all servers', 3, 100, true, limits(0.94, 2.2, 0.43, 0.081)],
+  ['100 clients at all servers', 3, 100, true, limits(0.165, 2.2, 0.033, 0.079)],
 ];
 
 function limits(...counts: [number, number, number, number]): Cost {

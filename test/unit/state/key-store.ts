@@ -6,7 +6,7 @@
 import * as assert from 'uvu/assert';
 import type { KeyResult } from '../../../src/base/data.ts';
 import type { ErrorInfo } from '../../../src/base/errors.ts';
-import type { KeyOp } from '../../../src/state/commands/key-commands.ts';
+import { type KeyOp, wholeRangesSince } from '../../../src/state/commands/key-commands.ts';
 import { FrozenKeys } from '../../../src/state/keys/frozen-keys.ts';
 import { liveOf } from '../../../src/state/keys/key-index.ts';
 import { KeyTransactions, type TransactionParts } from '../../../src/state/keys/key-transaction.ts';
@@ -56,7 +56,8 @@ export class Store {
     this.disk = disk;
     this.rows = new Rows(disk);
     this.keys = new KeyValues({ rows: this.rows, leases, policy: this.policy }, this.#sizes);
-    this.#transactions = new KeyTransactions(this.keys, { leases } as unknown as TransactionParts);
+    const parts = { leases, version: { version: wholeRangesSince } } as unknown as TransactionParts;
+    this.#transactions = new KeyTransactions(this.keys, parts);
   }
 
   /** Writes all changed rows to the disk. */
