@@ -347,7 +347,7 @@ function looksDead(input: PlannerInput, id: MemberId): boolean {
 }
 
 /** Whether gossip has a member as dead, or as stopped in order. */
-export function saysGone({ update }: MemberView): boolean {
+function saysGone({ update }: MemberView): boolean {
   return update === 'dead' || update === 'left';
 }
 
