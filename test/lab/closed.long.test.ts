@@ -46,6 +46,8 @@ test(
     await bob.start({ ...command, id: ann.name });
     await bob.says(created);
     await bob.says('a cluster with another secret has the name of this one; they stay apart');
+    const status = await lab.quorate(['status', '-t', bob.address], bob.host);
+    assert.match(status.out, /WARNING +cluster with another secret \(server1 at /);
     const { code, err } = await lab.quorate(['get', 'key', '-t', ann.address], bob.host);
     assert.is(code, 1);
     assert.match(err, "this account lacks the server's secret");

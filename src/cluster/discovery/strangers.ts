@@ -5,42 +5,42 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import type { OtherCluster } from '../../proto/client/client-messages.ts';
 import { canConnect, type Keys, type Neighbour } from '../../transport/messages/greeting.ts';
 
 /** The most clusters of the same name that are reported. */
 const reportedMax = 8;
 
-/** The most waiting servers that are remembered, and for how long after their last sign,
- * milliseconds. mDNS asks again every ten seconds. */
-const waitingMax = 16;
-const waitingMillis = 25_000;
+/** The most servers that are remembered, and for how long after their last sign, milliseconds. mDNS
+ * asks again every ten seconds. */
+const heardMax = 16;
+const heardMillis = 25_000;
 
 /** The servers with another secret that a member has heard of. */
 export class Strangers {
   readonly #deps: { readonly clock: Pick<Clock, 'monotonicMillis'>; readonly log: Log };
   /** The first key of each other cluster that was reported. */
   readonly #reported = new Set<string>();
-  /** The servers that wait for this cluster's secret, by address, the longest silent first. */
-  readonly #waiting = new Map<string, { readonly name: string; readonly atMillis: number }>();
+  /** The servers that wait or are members, by address, the longest silent first. */
+  readonly #heard = new Map<string, Neighbour & { readonly atMillis: number }>();
 
   constructor(deps: { readonly clock: Pick<Clock, 'monotonicMillis'>; readonly log: Log }) {
     this.#deps = deps;
   }
 
   /** @param own the secret of this member */
-  heard({ address, greeting }: Neighbour, own: Keys): void {
-    this.#waiting.delete(address);
+  heard(neighbour: Neighbour, own: Keys): void {
+    const { address, greeting } = neighbour;
+    this.#heard.delete(address);
     // Clusters that can connect find each other by gossip (other-clusters.ts).
     if (canConnect(own, greeting)) return;
-    if (greeting.state === 'waiting') {
-      const atMillis = this.#deps.clock.monotonicMillis();
-      this.#waiting.set(address, { name: greeting.name, atMillis });
-      const [oldest = address] = this.#waiting.keys();
-      if (this.#waiting.size > waitingMax) this.#waiting.delete(oldest);
-    }
-    const [key = 'open'] = greeting.keys;
-    if (own.isOpen || greeting.state !== 'member') return;
-    if (this.#reported.has(key) || this.#reported.size >= reportedMax) return;
+    const isRival = greeting.state === 'member' && !own.isOpen;
+    if (!isRival && greeting.state !== 'waiting') return;
+    this.#heard.set(address, { ...neighbour, atMillis: this.#deps.clock.monotonicMillis() });
+    const [oldest = address] = this.#heard.keys();
+    if (this.#heard.size > heardMax) this.#heard.delete(oldest);
+    const key = keyOf(neighbour);
+    if (!isRival || this.#reported.has(key) || this.#reported.size >= reportedMax) return;
     this.#reported.add(key);
     const todo =
       'if you meant one cluster, keep the one with the data; give each server of the other an ' +
@@ -51,9 +51,29 @@ export class Strangers {
 
   /** The servers that have lately said that they lack this cluster's secret, by address. */
   get waiting(): readonly { readonly name: string; readonly address: string }[] {
-    const sinceMillis = this.#deps.clock.monotonicMillis() - waitingMillis;
-    return [...this.#waiting]
-      .flatMap(([address, { name, atMillis }]) => (atMillis > sinceMillis ? { name, address } : []))
+    return this.#lately('waiting')
+      .map(({ address, greeting }) => ({ name: greeting.name, address }))
       .sort((one, other) => one.address.localeCompare(other.address));
   }
+
+  /** The clusters named `cluster` that were heard lately. A greeting does not tell their ids. */
+  clusters(cluster: string): readonly OtherCluster[] {
+    return [...Map.groupBy(this.#lately('member'), keyOf).values()].flatMap((servers) =>
+      servers.slice(-1).map(({ address, greeting, seenMillis }) => {
+        const last = { server: greeting.name, addresses: [address], seenMillis };
+        return { cluster, clusterId: '', servers: servers.length, ...last };
+      }),
+    );
+  }
+
+  #lately(state: Neighbour['greeting']['state']) {
+    const nowMillis = this.#deps.clock.monotonicMillis();
+    return [...this.#heard.values()]
+      .map((one) => ({ ...one, seenMillis: Math.round(nowMillis - one.atMillis) }))
+      .filter(({ greeting, seenMillis }) => greeting.state === state && seenMillis < heardMillis);
+  }
+}
+
+function keyOf({ greeting }: Neighbour): string {
+  return greeting.keys[0] ?? 'open';
 }

@@ -234,7 +234,8 @@ export class ClusterNode {
     const rejectedAt = (server: ProbedServer): void => haltIfReplaced(this.#replica, server, peers);
     // The knock tells a server that has lost its disk and its secret that a cluster misses it.
     const foreignAt = (address: string): void => {
-      if (this.#replica !== null) void deps.secrets.greet(address, this.greeting);
+      if (this.#replica === null) return;
+      void deps.secrets.greet(address, this.greeting).then((one) => one && this.heard(one));
     };
     this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt, foreignAt });
     this.strangers = new Strangers(deps);
@@ -637,7 +638,10 @@ export class ClusterNode {
       selfPeerId: this.#deps.transport.self,
       replica: this.#replica,
       waitingFor: this.#formation?.waitingFor() ?? null,
-      otherClusters: this.#others.list(),
+      otherClusters: [
+        ...this.#others.list(),
+        ...this.strangers.clusters(this.#peers.self.clusterName),
+      ],
       leaderless: this.#leaders.leaderless(),
       gossipSent: this.#deps.transport.gossipSent(),
       clients: this.#deps.clients?.() ?? 0,

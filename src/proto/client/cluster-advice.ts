@@ -14,7 +14,8 @@ export interface ClusterContact {
 
 /** Names a cluster: `1f0c2a77d1e3 (server1 at 10.0.0.4:5555)`. */
 export function describeCluster({ clusterId, server, address }: ClusterContact): string {
-  return `${clusterId.slice(0, 12)} (${server}${address === undefined ? '' : ` at ${address}`})`;
+  const name = clusterId.slice(0, 12) || 'with another secret';
+  return `${name} (${server}${address === undefined ? '' : ` at ${address}`})`;
 }
 
 /** Tells an operator what to add to the command of a server with an empty data directory, so that

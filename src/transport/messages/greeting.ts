@@ -2,8 +2,8 @@
  * The greeting of a server: what it tells anybody who asks, at its port and by mDNS. From it, a
  * client or a new server learns which of its account's secrets to use, or that it lacks one.
  *
- * Invariant: a greeting proves nothing. It can make its reader wait, or try a secret, and the
- * handshake with that secret decides. It has no key, and nothing of the cluster's data.
+ * Invariant: a greeting proves nothing. It can make its reader wait, warn, or try a secret, and
+ * the handshake with that secret decides. It has no key, and nothing of the cluster's data.
  */
 
 import * as v from 'valibot';

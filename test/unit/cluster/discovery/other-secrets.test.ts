@@ -1,5 +1,5 @@
 /**
- * What a member remembers of the servers that wait for its secret.
+ * What a member remembers of the servers that wait for its secret, or have another one.
  */
 
 import { test } from 'uvu';
@@ -23,6 +23,28 @@ test('waiting servers are listed up to a limit, until they get in or fall silent
   assert.is(strangers.waiting.length, 16);
   now = 30_000;
   assert.equal(strangers.waiting, []);
+});
+
+test('a cluster with another secret is listed until it falls silent, or shares the secret', () => {
+  let now = 0;
+  const own = { keys: ['0123456789abcdef'], isOpen: false };
+  const strangers = new Strangers({ clock: { monotonicMillis: () => now }, log: silentLog });
+  const hear = (name: string, keys = ['fedcba9876543210']): void => {
+    const greeting = { name, state: 'member', keys, isOpen: false } as const;
+    strangers.heard({ address: `${name}:5555`, greeting, isOnThisHost: false }, own);
+  };
+  hear('a');
+  hear('b');
+  now = 1000;
+  const last = { server: 'b', addresses: ['b:5555'], seenMillis: 1000 };
+  assert.equal(strangers.clusters('shop'), [
+    { cluster: 'shop', clusterId: '', servers: 2, ...last },
+  ]);
+  assert.equal(strangers.waiting, []);
+  hear('b', own.keys);
+  assert.is(strangers.clusters('shop')[0]?.server, 'a');
+  now = 30_000;
+  assert.equal(strangers.clusters('shop'), []);
 });
 
 test.run();
