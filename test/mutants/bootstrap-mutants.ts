@@ -49,8 +49,8 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'members-do-not-knock',
     file: 'src/cluster/wiring/cluster-node.ts',
-    from: 'void deps.secrets.greet(address, this.greeting);',
-    to: 'void address;',
+    from: 'deps.secrets.greet(address, this.greeting)',
+    to: 'deps.secrets.greet(address, null)',
     killer: { file: 'sim/scenarios/default-start.long.test.ts', test: 'has heard a knock' },
     why: 'a first server with a new disk and a new home creates a second cluster',
   },
