@@ -3,9 +3,6 @@
  * received in parts, verified in one walk, and becomes the other store.
  */
 
-// The soak damages the file 30,000 times, and the usual run 600 times.
-// time limit: 1800 s
-
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
