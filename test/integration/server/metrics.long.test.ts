@@ -217,7 +217,10 @@ test('a founder that waits for others to start is ready, or nobody would start t
   await eventually('it is ready', async () => (await ask(`${pages}/ready`))[0] === 200);
   const [code, line] = await ask(`${pages}/ready`);
   assert.is(code, 200, line);
-  assert.match(line, /^ready to be found by others: waits for 1 of 3 bootstrap members found/);
+  assert.match(
+    line,
+    /^ready to be found by others: waits for 2 more servers \(1 of 3 bootstrap members found/,
+  );
   // Anyone who has met a cluster waits for something else.
   const other = {
     id: 'other',

@@ -1,6 +1,8 @@
 /**
  * Describes in one line what a bootstrap waits for, so that a person knows what to do: start
  * another server, correct an option, or give up a record that can no longer be completed.
+ *
+ * Invariant: each line continues the words "it waits for".
  */
 
 import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.ts';
@@ -91,12 +93,12 @@ function missingBootstrapMembers(waiting: Waiting): string {
   for (const name of twice) errors.push(`two servers are named ${name}: ${rename}`);
   const counted = bootstrapMembers.filter(({ name }) => !twice.includes(name));
   const names = counted.map(({ name }) => name).sort();
-  const head = `${names.length} of ${expect} bootstrap members found: ${names.join(', ')}`;
-  return [`${head}; ${nextStep(expect - names.length, isSigning)}`, ...errors].join('; ');
+  const found = `${names.length} of ${expect} bootstrap members found: ${names.join(', ')}`;
+  return [`${nextStep(expect - names.length, isSigning)} (${found})`, ...errors].join('; ');
 }
 
 function nextStep(lacking: number, isSigning: boolean): string {
-  if (isSigning) return 'some of them are already creating a cluster: waiting for it';
-  if (lacking <= 0) return 'waiting until all of them have found each other';
-  return `waiting for ${lacking === 1 ? 'one' : lacking} more`;
+  if (isSigning) return 'the cluster that other servers are already creating';
+  if (lacking <= 0) return 'all servers to find each other';
+  return lacking === 1 ? 'one more server' : `${lacking} more servers`;
 }

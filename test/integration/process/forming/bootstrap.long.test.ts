@@ -45,7 +45,7 @@ test('the last of three makes a cluster; the same command joins, restarts, repla
   try {
     await servers.start(one);
     await servers.start(two);
-    const waits = /^2 of 3 bootstrap members found: server1, server2; waiting for one more/;
+    const waits = /^one more server \(2 of 3 bootstrap members found: server1, server2\)/;
     await one.says('not in a cluster yet; still looking', {
       where: ({ waitingFor }) => waits.test(String(waitingFor)),
     });

@@ -291,7 +291,10 @@ test('with EXPECT=srv, a cluster is created by as many servers as the source lis
     await world.clock.elapse(15_000);
     for (const { signed } of world.hosts) assert.is(signed, null, String(answer));
   }
-  assert.match(String(world.hosts[0]?.formation?.waitingFor()), /^3 of 4 bootstrap members/);
+  assert.match(
+    String(world.hosts[0]?.formation?.waitingFor()),
+    /^one more server \(3 of 4 bootstrap/,
+  );
   source.answer = ['a:1', 'b:1', 'c:1'];
   await world.clock.elapse(15_000);
   world.cluster();
@@ -331,7 +334,7 @@ test('two of three wait, and say for whom', async () => {
     assert.is(place, null);
     assert.is(
       formation?.waitingFor(),
-      '2 of 3 bootstrap members found: a, b; waiting for one more; c:1: connection refused',
+      'one more server (2 of 3 bootstrap members found: a, b); c:1: connection refused',
     );
   }
 });

@@ -286,32 +286,29 @@ test('a signer that sees another cluster does not join it: its signature is out'
 
 test('what it waits for, in words', () => {
   const bench = new Bench();
-  assert.is(bench.word, '1 of 3 bootstrap members found: b; waiting for 2 more');
+  assert.is(bench.word, '2 more servers (1 of 3 bootstrap members found: b)');
   bench.sees(a);
-  assert.is(bench.word, '1 of 3 bootstrap members found: b; waiting for 2 more');
+  assert.is(bench.word, '2 more servers (1 of 3 bootstrap members found: b)');
   bench.hears(a, [b]);
-  assert.is(bench.word, '2 of 3 bootstrap members found: a, b; waiting for one more');
+  assert.is(bench.word, 'one more server (2 of 3 bootstrap members found: a, b)');
   bench.sees(c);
   bench.pass(1000);
-  assert.match(bench.word, /; waiting for one more; c is slow, or was started without EXPECT$/);
+  assert.match(bench.word, /^one more server \(.*\); c is slow, or was started without EXPECT$/);
   bench.hears(c, [], { expect: 5 });
   assert.match(bench.word, /; c was started with EXPECT=5, this server with 3$/);
   bench.hears(c, []);
-  assert.is(
-    bench.word,
-    '3 of 3 bootstrap members found: a, b, c; waiting until all of them have found each other',
-  );
+  assert.is(bench.word, 'all servers to find each other (3 of 3 bootstrap members found: a, b, c)');
   bench.sees({ ...c, name: 'a' });
   assert.is(
     bench.word,
-    '1 of 3 bootstrap members found: b; waiting for 2 more; two servers are named a: give ' +
+    '2 more servers (1 of 3 bootstrap members found: b); two servers are named a: give ' +
       'them different names (SERVER_ID)',
   );
   bench.sees(c, { version: '2' });
   assert.match(bench.word, /; c is of version 2, this server of 1$/);
   bench.sees(c);
   bench.hears(c, [], { isSigned: true });
-  assert.match(bench.word, /; some of them are already creating a cluster: waiting for it$/);
+  assert.match(bench.word, /^the cluster that other servers are already creating \(/);
   bench.offer(a, signedBy(abc, a));
   bench.step({ type: 'lost', peerId: 'pc' });
   assert.match(
