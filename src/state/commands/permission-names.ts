@@ -8,7 +8,7 @@
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
-import { actions, type NameRange, spaces } from './auth-commands.ts';
+import { actions, type NameRange, type Permission, spaces } from './auth-commands.ts';
 import { prefixEnd } from './built-commands.ts';
 import { compareBytes } from './byte-order.ts';
 
@@ -67,6 +67,34 @@ export function namesOfRange({ space, key, end }: NameRange): Names | null {
   if (kind === undefined) return { on, name, isPrefix: true };
   const [, rest = '', ending] = /^(.*?)(\/\/)?$/s.exec(text.slice(kind.prefix.length)) ?? [];
   return { on: kind.on, name: textBytes(rest), isPrefix: !ending };
+}
+
+/** The access that some request needs for each action. Source: the calls of `action`. */
+const actionAccess = {
+  alarms: ['write'],
+  members: ['write'],
+  metrics: ['read'],
+  policy: ['write'],
+  storage: ['read', 'write'],
+} satisfies Record<(typeof actions)[number], readonly string[]>;
+
+/** Which of `read` and `write` any request needs for a range of names. */
+export function neededAccess({ space, key, end }: NameRange): readonly string[] {
+  if (space !== 'actions') return space === 'groups' ? ['write'] : ['read', 'write'];
+  const covered = actions.filter((action) => {
+    const order = compareBytes(utf8Bytes(action), key);
+    if (end === null) return order === 0;
+    return order >= 0 && (end.length === 0 || compareBytes(utf8Bytes(action), end) < 0);
+  });
+  return [...new Set(covered.flatMap((action) => actionAccess[action]))];
+}
+
+/** Returns in one line why a permission would allow nothing; null: it allows something. */
+export function validateAccess({ access, ...range }: Permission): string | null {
+  const needed = neededAccess(range);
+  if (needed.length === 0) return `the actions are ${actions.join(', ')}`;
+  if (access === 'readWrite' || needed.includes(access)) return null;
+  return `${access} allows nothing on these ${range.space}: grant ${needed[0]}`;
 }
 
 /** Returns in one line why a permission for a typed name or prefix is not granted; null: it is. An

@@ -18,7 +18,7 @@ import { nodeClock as clock } from '../../../src/base/node-clock.ts';
 import { calls as consoleCalls } from '../../../src/console/backend/console-front.ts';
 import { decode } from '../../../src/proto/protobuf.ts';
 import { actions, type Permission, spaces } from '../../../src/state/commands/auth-commands.ts';
-import { rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import { rangeOfNames, validateAccess } from '../../../src/state/commands/permission-names.ts';
 import {
   callBatch,
   callGrpc,
@@ -173,10 +173,11 @@ function allBut(need: string): readonly Permission[] {
       .map((on) => rangeOfNames({ on, name: text(''), isPrefix: true })),
     ...actions.map((name) => rangeOfNames(operations.namesOf(name))),
   ];
-  return ranges.map((range) => {
+  const all = ranges.map((range): Permission => {
     const isMissing = range.space === space && (space !== 'actions' || `${range.key}` === `${key}`);
     return { access: isMissing ? (access === 'read' ? 'write' : 'read') : 'readWrite', ...range };
   });
+  return all.filter((permission) => validateAccess(permission) === null);
 }
 
 /** A token of root that has just expired. Only the server has the key, so it must sign it. */

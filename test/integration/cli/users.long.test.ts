@@ -80,6 +80,7 @@ test('an operator with the secret manages users, and replaces a lost password', 
       ['role grant shop read --prefix', 'the name is missing; for all names use --all'],
       ['role grant shop read one --all', 'give either a name or --all'],
       ['role grant shop write member --on actions', `the actions are ${actions.join(', ')}`],
+      ['role grant shop read one --on groups', 'read allows nothing on these groups: grant write'],
       ['role grant shop write shop --on znodes', 'the path of a znode begins with /'],
       ['role revoke shop one --on groups', 'the role has no permission for exactly these names'],
       [

@@ -14,6 +14,7 @@ import {
   type NameRange,
   spaces,
 } from '../../../state/commands/auth-commands.ts';
+import { validateAccess } from '../../../state/commands/permission-names.ts';
 import { wrongPassword } from '../../auth/authorizer.ts';
 import type { LoginResult } from '../../auth/logins.ts';
 import type { Backend } from '../../common/api.ts';
@@ -136,6 +137,8 @@ function permissionChange({
   };
   if (kind === 'revokePermission') return { kind, role, range };
   const access = oneOf('access', permission.access, ['read', 'write', 'readWrite']);
+  const error = validateAccess({ ...range, access });
+  if (error !== null) throw badRequest(error);
   return { kind, role, permission: { ...range, access } };
 }
 
