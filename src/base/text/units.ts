@@ -90,6 +90,6 @@ export function durationText(millis: number): string {
 /** Formats a size for people, in its largest unit: `512 bytes`, `1.5 GiB`. */
 export function sizeText(bytes: number): string {
   const power = [...sizePrefixes].findLastIndex((_, at) => bytes >= 1024 ** (at + 1)) + 1;
-  if (power === 0) return `${Math.round(bytes)} bytes`;
+  if (power === 0) return `${Math.round(bytes)} byte${Math.round(bytes) === 1 ? '' : 's'}`;
   return `${(bytes / 1024 ** power).toFixed(1)} ${sizePrefixes.charAt(power - 1).toUpperCase()}iB`;
 }

@@ -32,16 +32,26 @@ export const actions = {
   DisconnectClient: ({ address }: Names) => `disconnect ${address}`,
 } satisfies Record<string, (request: never) => string>;
 
-/** Such as `grant role: user ann, role shop`. */
+/** Such as `grant the role shop to ann`. */
 function authPhrase({ change }: v1.ChangeAuthRequest): string {
-  const verb = (change?.$case ?? 'change users').replace(
-    /[A-Z]/,
-    (char) => ` ${char.toLowerCase()}`,
-  );
-  if (typeof change?.value === 'string') return `${verb} ${change.value}`;
-  const { user, role }: { user?: string; role?: string } = Object(change?.value);
-  const names = [user && `user ${user}`, role && `role ${role}`].filter(Boolean).join(', ');
-  return names === '' ? verb : `${verb}: ${names}`;
+  const name = change?.value;
+  const { user, role }: { user?: string; role?: string } = Object(name);
+  const phrases: Record<NonNullable<typeof change>['$case'], string> = {
+    enable: 'turn authentication on',
+    disable: 'turn authentication off',
+    newKey: 'end all logins',
+    addUser: `add the user ${user}`,
+    deleteUser: `delete the user ${name}`,
+    setPassword: `change the password of ${user}`,
+    setLimits: `change the limits of ${user}`,
+    addRole: `add the role ${name}`,
+    deleteRole: `delete the role ${name}`,
+    grantRole: `grant the role ${role} to ${user}`,
+    revokeRole: `revoke the role ${role} from ${user}`,
+    grantPermission: `grant a permission to the role ${role}`,
+    revokePermission: `revoke a permission from the role ${role}`,
+  };
+  return change ? phrases[change.$case] : 'change users';
 }
 
 /** The most characters of a phrase. All settings of the policy together have fewer. */

@@ -190,7 +190,9 @@ export class ConsoleFront implements Front {
         dataBytes: dataBytesOf(replica),
         isCurrent,
       });
-      timeline.observe(replica.status());
+      const status = replica.status();
+      this.#load.noteMembers(status.members.map(({ memberId }) => memberId));
+      timeline.observe(status);
       meters.sampleRoundTrips(replica.details().peers);
       this.#sampleLater(replica, sampleMillis, isCutOff);
     });

@@ -11,6 +11,7 @@ import {
   rowsMax,
 } from '../../api/quorate/methods/browsing.ts';
 import type { MemberAnswers } from '../../api/quorate/methods/member-calls.ts';
+import { ownMember } from '../../proto/client/fit-members.ts';
 import type {
   ConsoleDefinition,
   LoadRequest,
@@ -47,6 +48,14 @@ export function dataBytesOf(replica: ReplicaApi): number | null {
   return replica.usages().find(({ name }) => name === 'state')?.used ?? null;
 }
 
+/** Why this server may not have applied the newest writes; empty: it keeps up. */
+function oldBecause({ replica, local }: QueryDeps['authorizer']): string {
+  const status = replica.status();
+  if (status.leader === null) return 'has no leader';
+  if (ownMember(status)?.disk === 'full') return 'has a full disk';
+  return local.isCatchingUp || ownMember(status)?.problem === 'behind' ? 'is catching up' : '';
+}
+
 /**
  * The handlers of the console's queries, by method name. The console admits only root in any case.
  * The permission rule `user` marks methods that show no stored data, and so need not wait until the
@@ -61,6 +70,7 @@ export function consoleMethods(deps: QueryDeps, ask: MemberCalls) {
       znodes: replica.znodes?.zxid ? replica.znodes.tree.totals.count : 0,
       dataBytes: dataBytesOf(replica),
       mayWrite,
+      oldBecause: oldBecause(deps.authorizer),
     })),
     getTimeline: browsing(deps, 'user', async ({ limit }) => {
       const { answers, missing } = await ask.timeline({ limit });
@@ -73,7 +83,8 @@ export function consoleMethods(deps: QueryDeps, ask: MemberCalls) {
         waiting: [...waiting.values()].slice(0, waitingShownMax),
       };
     }),
-    getLoad: browsing(deps, 'user', async ({ minutes }) => {
+    getLoad: browsing(deps, 'user', async ({ minutes }, { replica }) => {
+      load.noteMembers(replica.status().members.map(({ memberId }) => memberId));
       const { answers, missing } = await ask.load({ minutes, step: stepFor(minutes) });
       const all = answers.map((one) => one.samples);
       const samples = clusterLoad(all, missing.length > 0);

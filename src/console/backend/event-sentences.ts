@@ -7,7 +7,7 @@
  */
 
 import type { LogFields } from '../../base/log.ts';
-import { formatDuration, formatSize, mebibyte } from '../../base/text/units.ts';
+import { durationText, sizeText } from '../../base/text/units.ts';
 
 /** The log fields that are shown as sentences of their own, unless the event's template uses
  * them. */
@@ -21,13 +21,16 @@ const proseFields = ['reason', 'finding', 'rule', 'error', 'errors', 'used', 'to
 export const rewordings: Readonly<Record<string, string>> = {
   // Members
   'a member is suspected to be dead': '{server} is suspected. It did not answer {by}.',
-  'a member was declared dead':
-    '{server} has failed. It has not refuted the suspicion, {by} reports.',
+  'a member was declared dead': '{server} has failed. It did not refute the suspicion of {by}.',
   'a suspected member is alive': '{server} answers again.',
   'member declared dead': 'The leader counts {member} as dead. {evidence}.',
   'member is unhealthy': '{member} is unhealthy. {evidence}.',
   'member is healthy again': '{member} is healthy again.',
   'failure detection paused': 'The leader has paused the detection of failures.',
+  'another server suspected this one, which reported that it is alive':
+    'This server has refuted a suspicion. It came from {by}.',
+  'a server rejected the connection from this one':
+    'This server was rejected by another server. That server is at {address}.',
   'handshake rejected': 'A server was rejected. It calls itself {server}.',
   'unreadable message dropped': 'A message of another server could not be read.',
   // Leaders and replication
@@ -49,13 +52,13 @@ export const rewordings: Readonly<Record<string, string>> = {
   'follower lost data': 'A member has lost log entries that it had acknowledged.',
   // Snapshots and backups
   'sending a snapshot': 'This server is sending a snapshot to {to}.',
-  'snapshot sent': 'A snapshot was sent to {to}. Its {bytes} took {millis}.',
+  'snapshot sent': 'A snapshot was sent to {to}. Sending {bytes} took {millis}.',
   'snapshot not sent': 'A snapshot could not be sent to {to}.',
   'snapshot failed': 'A snapshot did not reach {server}.',
   'receiving a snapshot': 'This server is receiving a snapshot.',
   'migrating the data directory': 'This server is migrating its data. It has done {percent}%.',
   'verifying the snapshot': 'This server is verifying the snapshot that it has received.',
-  'snapshot received': 'This server has received a snapshot. Its {bytes} took {millis}.',
+  'snapshot received': 'This server has received a snapshot. Receiving {bytes} took {millis}.',
   'snapshot not received': 'This server could not receive a snapshot.',
   'snapshot installed': 'This server has installed a snapshot. That took {millis}.',
   'snapshot not installed': 'This server could not install a snapshot.',
@@ -150,10 +153,10 @@ export const rewordings: Readonly<Record<string, string>> = {
   // The process
   listening: 'This server has started. It listens at {addresses}.',
   'serving metrics, health and status over HTTP':
-    'This server serves metrics, health and status. Their address is {address}.',
+    'This server serves metrics, health and status. It does so at {address}.',
   stopping: 'This server is stopping.',
   'stopped before it had started': 'This server was stopped during its start.',
-  'settings reloaded': 'The settings were reloaded. This has changed {changed}.',
+  'settings reloaded': 'The settings were reloaded. These have changed: {changed}.',
   'settings not reloaded: the old ones remain active': 'The settings could not be reloaded.',
   'setting not changed': 'The setting {setting} could not be changed.',
   'these settings change at the next restart':
@@ -168,16 +171,16 @@ export const rewordings: Readonly<Record<string, string>> = {
 /** Sentences that the timeline adds to log messages which are shown unchanged, by message. */
 export const details: Readonly<Record<string, string>> = {
   'there is a leader again': '{leader} leads, after {afterMillis} without one.',
-  'another server suspected this one, which reported that it is alive': 'That was {by}.',
-  'a server rejected the connection from this one': 'Its address is {address}.',
-  'the state of a member differs from the majority': 'It is {server}, at log entry {index}.',
+  'the state of a member differs from the majority':
+    'The state of {server} differs at log entry {index}.',
   'all members support this version of the state machine': 'It is version {version}.',
   'a copy of the data directory of this server was rejected': '{server} has rejected it.',
   'the disk is slow': 'A write took {writeMillis}.',
   'the disk has space again': 'It was full for {fullForMillis}.',
-  'an incomplete write at the end of the log was removed': 'Its {bytes} are kept in {file}.',
+  'an incomplete write at the end of the log was removed': 'It had {bytes}, and is kept in {file}.',
   'the store has a full backup': 'It was taken at {takenAt}.',
-  'the certificate of a client expires soon': 'That of {subject} is valid until {validTo}.',
+  'the certificate of a client expires soon':
+    'It belongs to {subject}, and is valid until {validTo}.',
   'a login has failed': 'Its address and user were {attempt}.',
   'a ZooKeeper client has seen the data of another cluster: restart the client':
     'Its address is {client}.',
@@ -197,7 +200,7 @@ export function describeEvent(message: string, fields: LogFields): readonly [str
   const complete = templates.filter((one) => fieldsIn(one).every((name) => textOf(name) !== ''));
   const prose = proseFields
     .filter((name) => !template.includes(`{${name}}`) && textOf(name) !== '')
-    .map((name) => capital(textOf(name)).replace(/\.?$/, '.'));
+    .map((name) => `${capital(textOf(name))}.`);
   return [heading, [...complete.map(fill), ...prose].join(' ')];
 }
 
@@ -210,18 +213,14 @@ export function fieldsIn(template: string): readonly string[] {
  * name gives its unit, as in `forMillis`. */
 function formatField(name: string, value: unknown): string {
   if (value === null || value === undefined) return '';
-  if (typeof value === 'number' && /millis$/i.test(name)) {
-    return formatDuration(value < 10_000 ? value : Math.round(value / 1000) * 1000);
-  }
-  if (typeof value === 'number' && /bytes$/i.test(name)) {
-    const unit = [mebibyte, 1024].find((one) => value >= 10 * one) ?? 1;
-    return formatSize(Math.round(value / unit) * unit);
-  }
+  if (typeof value === 'number' && /millis$/i.test(name)) return durationText(value);
+  if (typeof value === 'number' && /bytes$/i.test(name)) return sizeText(value);
   // An error may come with its stack trace, which is cut off because it is only for the log.
   return [value]
     .flat()
     .join(', ')
-    .replace(/\n +at .*/s, '');
+    .replace(/\n +at .*/s, '')
+    .replace(/\.$/, '');
 }
 
 /** Capitalises the first letter, unless the text begins with a name, a path or an address. */

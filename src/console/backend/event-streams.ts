@@ -5,7 +5,7 @@
  *
  * Invariants: without a reader nothing runs. A reader gets a response only if it may see the
  * response at that moment. Little is queued for a slow reader: it gets the newest response when it
- * reads again.
+ * reads again. After an operator's action, each query is answered by a run that began after it.
  */
 
 import { hash } from 'node:crypto';
@@ -87,6 +87,8 @@ interface LiveQuery {
   sent: string;
   /** The query is not repeated before this time, monotonic milliseconds. Infinite while it runs. */
   pausedUntil: number;
+  /** Whether an operator has acted since the last run began. That ends the pause. */
+  isOvertaken: boolean;
 }
 
 export class EventStreams {
@@ -111,7 +113,7 @@ export class EventStreams {
     }
     const all = queries.map(({ query }, at) => {
       if (!query) throw badRequest('a query is empty');
-      return { reader, at, query, stamp: null, sent: '', pausedUntil: 0 };
+      return { reader, at, query, stamp: null, sent: '', pausedUntil: 0, isOvertaken: false };
     });
     this.#readers.set(reader, all);
     reader.call.onCancelled(() => this.#readers.delete(reader));
@@ -120,6 +122,7 @@ export class EventStreams {
 
   /** Polls all queries now, so that pages show the result of an operator's action without delay. */
   refresh(): void {
+    for (const live of [...this.#readers.values()].flat()) live.isOvertaken = true;
     void this.#poll([...this.#readers.keys()]);
   }
 
@@ -175,16 +178,18 @@ export class EventStreams {
     const [begunAt, name] = [clock.monotonicMillis(), query.$case];
     const stamp = timed.has(name) ? null : this.#deps.stamp();
     const isSame = stamp !== null && stamp === live.stamp;
-    if (isSame || begunAt < live.pausedUntil || !this.#isReady(reader)) return;
-    live.pausedUntil = Number.POSITIVE_INFINITY;
+    const isDue = live.isOvertaken || (!isSame && begunAt >= live.pausedUntil);
+    if (!isDue || live.pausedUntil === Number.POSITIVE_INFINITY || !this.#isReady(reader)) return;
+    [live.pausedUntil, live.isOvertaken] = [Number.POSITIVE_INFINITY, false];
     const finish = (result: Result, itsStamp: string | null): void => {
-      const now = clock.monotonicMillis();
-      const pause = /Locks|Shards/.test(name)
-        ? (now - begunAt) * locksPauseFactor
-        : (pauseMillis[name] ?? 0);
-      live.pausedUntil = now + Math.min(pause, locksPauseMillisMax);
-      if (!call.isClosed && this.#send(live, result)) live.stamp = itsStamp;
+      if (call.isClosed) return;
       call.isClosed = true;
+      const now = clock.monotonicMillis();
+      const rest = /Locks|Shards/.test(name) ? (now - begunAt) * locksPauseFactor : 0;
+      live.pausedUntil = now + (pauseMillis[name] ?? Math.min(rest, locksPauseMillisMax));
+      const isSlow = rest > pauseMillisMax;
+      live.stamp = this.#send(live, { at: live.at, result, isSlow }) ? itsStamp : null;
+      if (live.isOvertaken) this.#renew(live);
     };
     // A unary method uses only these fields of its call, so the partial object is enough.
     const call = {
@@ -209,11 +214,11 @@ export class EventStreams {
    * Sends a query's result, unless it is unchanged.
    * @returns whether the page has this result now
    */
-  #send(live: LiveQuery, result: Result): boolean {
+  #send(live: LiveQuery, update: Writable<Update>): boolean {
     const { clock } = this.#deps;
     // The page's access may have ended while the query ran.
     if (!this.#isReady(live.reader)) return false;
-    const [begunAt, update] = [clock.monotonicMillis(), { at: live.at, result }];
+    const begunAt = clock.monotonicMillis();
     const digest = hash('sha256', encode(Update, update), 'base64');
     if (digest !== live.sent) live.reader.call.send(update);
     live.sent = digest;

@@ -40,6 +40,7 @@ interface Totals extends Reading {
 }
 
 interface Sample extends LoadSample {
+  isPartial: boolean;
   readonly revision: number;
   /** Whether the revisions since the sample before were written in that time, and not only learned,
    * as after a start or a partition. */
@@ -55,6 +56,8 @@ export class LoadHistory {
   readonly #meters: Meters;
   readonly #samples: Sample[] = [];
   #last: Totals | null = null;
+  /** The time of the newest sample when each member was first seen, by member id. */
+  #members = new Map<number, number>();
 
   constructor(meters: Meters) {
     this.#meters = meters;
@@ -98,6 +101,16 @@ export class LoadHistory {
       this.#samples.push({ ...sample, time, revision: (ago > 0 ? last : now).revision });
     }
     this.#samples.splice(0, this.#samples.length - samplesMax);
+  }
+
+  /** Notes who is a member now. A removed member is not asked for its samples any more, so those of
+   * its time become partial. Otherwise its requests would look as if they had never been made. */
+  noteMembers(ids: readonly number[]): void {
+    const gone = [...this.#members].flatMap(([id, since]) => (ids.includes(id) ? [] : since));
+    const from = Math.min(...gone);
+    for (const sample of this.#samples) sample.isPartial ||= sample.time >= from;
+    const newest = this.#samples.at(-1)?.time ?? 0;
+    this.#members = new Map(ids.map((id) => [id, this.#members.get(id) ?? newest]));
   }
 
   /** The samples of the last `minutes`. Every `step` neighbours are merged into one sample, which
@@ -160,7 +173,8 @@ export function clusterLoad(
   return longest.map(({ time, entries }, at) => {
     const all = servers.flatMap((samples) => samples.at(at - longest.length) ?? []);
     const sample = own.at(at - longest.length) ?? { entries };
-    const isPartial = isAnyMissing || all.length < servers.length;
+    const isPartial =
+      isAnyMissing || all.length < servers.length || all.some((one) => one.isPartial);
     const sum = (name: 'requests' | 'errors') => all.reduce((total, one) => total + one[name], 0);
     const highest = (name: 'latency50' | 'latency99'): number | null => {
       const values = all.flatMap((one) => one[name] ?? []);
@@ -212,6 +226,6 @@ function joined(samples: readonly LoadSample[]): LoadSample {
     sync50: of('sync50', mean),
     sync99: of('sync99', max),
     dataBytes,
-    isPartial: false,
+    isPartial: samples.some(({ isPartial }) => isPartial),
   };
 }

@@ -143,7 +143,7 @@ export class Timeline {
     } else if (shown !== 'debug' && !routine.has(event)) {
       const [text, detail] = describeEvent(event, fields);
       const isOutage = 'lastLeader' in fields || /^no leader|^there is a leader again/.test(event);
-      if (isOutage && this.#leader.term === 0) this.#startTexts.add(text.slice(0, charsMax));
+      if (isOutage && this.#leader.term === 0) this.#startTexts.add(shortened(text));
       this.#add(shown, text, detail);
     }
   }
@@ -185,7 +185,7 @@ export class Timeline {
   }
 
   #add(level: Level, whole: string, wholeDetail = '', term = 0): void {
-    const [text, detail] = [whole.slice(0, charsMax), wholeDetail.slice(0, charsMax)];
+    const [text, detail] = [shortened(whole), shortened(wholeDetail)];
     const events = this.#events;
     const at = events.findLastIndex((event) => event.text === text);
     // Warnings and errors repeat even if their details differ, as those of rejected connections do.
@@ -197,6 +197,10 @@ export class Timeline {
     events.push({ time: this.#clock.wallMillis(), level, text, detail, count, servers: [], term });
     if (events.length > eventsMax) events.shift();
   }
+}
+
+function shortened(text: string): string {
+  return text.length > charsMax ? `${text.slice(0, charsMax - 1).toWellFormed()}…` : text;
 }
 
 /** Merges the timelines of the members, the oldest event first. An event that several members have

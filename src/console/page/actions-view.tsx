@@ -141,12 +141,14 @@ function Removal(opened: MemberProps): VNode {
   const verb = removalVerb(forecast);
   const run: Run = async (signal) =>
     (await call('removeMember', named({ member, status }), signal)).message;
+  const isRejected = forecast?.after === null && forecast.outcome !== 'wait';
+  const isReady = status.leader !== null && !isRejected;
   const unknown =
     member.role === 'voter'
       ? sentence(`the leader cannot say how the voters would change: ${why}`)
       : 'It has no vote, so the voters stay the same.';
   return (
-    <Confirm title={`${verb} ${name}?`} verb={verb} isDangerous run={run}>
+    <Confirm title={`${verb} ${name}?`} verb={verb} isDangerous isReady={isReady} run={run}>
       <p>
         {name} leaves the cluster for good. If it runs, it stops. It can only come back with an
         empty data directory. This locks nobody out: if its machine was stolen, change the secret.
@@ -200,9 +202,7 @@ function Backup(): VNode {
         This server writes the backup to its temporary directory and verifies it. Clients are served
         meanwhile. The file contains all keys and records, and is not encrypted.
       </p>
-      {!hasLeader && (
-        <p class="note warn">There is no leader, so only this server’s copy can be saved.</p>
-      )}
+      {!hasLeader && <p>There is no leader, so only this server’s copy can be saved.</p>}
       <label class="row">
         <input type="checkbox" checked={stale} onChange={() => choose(!stale)} />
         Take this server’s copy, which may lack the newest writes

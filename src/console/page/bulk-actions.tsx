@@ -3,20 +3,22 @@
  * An import also reads the output of `etcdctl get -w json`.
  *
  * Invariant: only the keys that the dialog has counted are changed. A deletion stops at a key that
- * was written since then. A key with a lease is never imported or copied: without its lease, a lock
- * would be held for ever.
+ * was written since then. An export and a copy take the values from when they are confirmed. A key
+ * with a lease is never imported or copied: without its lease, a lock would be held for ever.
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { leaseIdOf64 } from '../../base/lease-id.ts';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
+import { excerpt } from '../../base/text/excerpts.ts';
 import { sizeText } from '../../base/text/units.ts';
 import { batchesOf } from '../../proto/client/key-batches.ts';
 import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.ts';
 import { formatKeyLine } from '../../proto/client/key-lines.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import type { Selection } from './key-tree.tsx';
-import { Answer, Button, dialog, download, Field, useMayWrite } from './parts.tsx';
+import { leasedText, leaseWarnings } from './lease-warnings.ts';
+import { Answer, Button, dialog, download, Field, useMayWrite, Warnings } from './parts.tsx';
 import type { Failure, Live } from './server.ts';
 import { type Pair, readAll, type Space, search, write, writeNew } from './stored.ts';
 import { counted, nounOf, number, shown, textOf } from './text.ts';
@@ -90,20 +92,27 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
   }, []);
   // The znodes below /zookeeper describe their own cluster, so they are exported but never changed.
   const isReserved = (key: string) => space === 'znodes' && `${key}/`.startsWith('/zookeeper/');
-  const all = (loaded.value ?? []).filter(({ key }) => job === 'Export' || !isReserved(key));
   const isWriting = job === 'Copy' || job === 'Import';
-  const pairs = isWriting ? all.filter(({ lease }) => lease === '0') : all;
+  const chosenOf = (found: readonly Pair[]) => {
+    const all = found.filter(({ key }) => job === 'Export' || !isReserved(key));
+    const pairs = isWriting ? all.filter(({ lease }) => lease === '0') : all;
+    return { pairs, leased: all.length - pairs.length };
+  };
+  const { pairs, leased } = chosenOf(loaded.value ?? []);
   const noun = nounOf(space);
-  const leased = all.length - pairs.length;
   const source = job === 'Copy' ? commonDirectory(pairs) : '';
   const prefix = target === null ? source : utf8Text(target);
   const renamed = (key: string): string => prefix + key.slice(source.length);
   const run: Run = async (signal, progressed) => {
-    if (job === 'Export') save(space, pairs);
-    const wanted = pairs.map((pair) => ({ ...pair, key: renamed(pair.key) }));
-    const line = await perform({ space, job, pairs: wanted, leased, replaces }, signal, progressed);
-    done();
-    return line;
+    const seen = loaded.value ?? [];
+    const found = job === 'Export' || job === 'Copy' ? await load(signal) : seen;
+    const known = new Set(seen.map(({ key }) => key));
+    const now = chosenOf(found.filter(({ key }) => job === 'Export' || known.has(key)));
+    if (job === 'Export') save(space, now.pairs);
+    // A key that has lost its lease since may lie outside of the directory that is replaced.
+    const inside = now.pairs.filter(({ key }) => key.startsWith(source));
+    const wanted = inside.map((pair) => ({ ...pair, key: renamed(pair.key) }));
+    return await perform({ ...now, space, job, pairs: wanted, replaces }, signal, progressed);
   };
   const isReady = job === 'Import' ? 'value' in loaded : pairs.length > 0;
   const title = `${job} ${loaded.value ? counted(pairs.length, noun) : space}`;
@@ -114,6 +123,7 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
       isDangerous={job === 'Delete'}
       isReady={isReady && (job !== 'Copy' || prefix !== source)}
       run={run}
+      after={done}
     >
       <p>{effectOf(job, space)}</p>
       {job === 'Copy' && loaded.value && (
@@ -124,6 +134,7 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
         />
       )}
       {leased > 0 && <p class="note">This skips {leasedText(space, leased)}.</p>}
+      {!isWriting && <Warnings of={leaseWarnings(space, job, pairs)} />}
       <Answer to={loaded}>
         {() => (
           <pre>
@@ -170,14 +181,27 @@ async function perform(work: Work, ...[signal, progressed]: Parameters<Run>): Pr
   };
   // A znode is created before its children, and deleted after them.
   const pairs = space === 'znodes' ? work.pairs.toSorted(byKey) : work.pairs;
-  try {
+  const step = async (batch: readonly Pair[]): Promise<void> => {
     // Cancel lets the step that was sent end, so that the numbers in the result are exact.
-    for await (const batch of batchesOf(job === 'Delete' ? pairs.toReversed() : pairs)) {
-      if (signal.aborted) throw new Error('it was cancelled');
+    if (signal.aborted) throw new Error('it was cancelled');
+    try {
       if (job === 'Delete') await write(space, batch.map(deletionOf));
       else if (job !== 'Export') existing.push(...(await writeNew(space, batch, replaces)));
-      count += batch.length;
-      progressed(`${number(count)} of ${counted(pairs.length, noun)} are done…`);
+    } catch (error) {
+      const { code, message } = error as Failure;
+      if (job === 'Delete') throw error;
+      if (batch.length === 1 || !blamesKey.test(code))
+        throw new Error(`${placeOf(batch)}: ${message}`);
+      // The server rejects a step as a whole, so halving it finds the key that is at fault.
+      await step(batch.slice(0, batch.length >> 1));
+      return await step(batch.slice(batch.length >> 1));
+    }
+    count += batch.length;
+    progressed(`${number(count)} of ${counted(pairs.length, noun)} are done…`);
+  };
+  try {
+    for await (const batch of batchesOf(job === 'Delete' ? pairs.toReversed() : pairs)) {
+      await step(batch);
     }
   } catch (error) {
     throw new Error(`${(error as Failure).message}. Before that: ${summary()}`);
@@ -185,10 +209,16 @@ async function perform(work: Work, ...[signal, progressed]: Parameters<Run>): Pr
   return summary();
 }
 
-function leasedText(space: Space, count: number): string {
-  return space === 'keys'
-    ? `${counted(count, 'key')} with a lease`
-    : counted(count, 'ephemeral znode');
+/** The codes of the errors that one key can cause, and after which nothing was written. */
+const blamesKey = /^(?:BAD_REQUEST|TOO_LARGE|NOT_FOUND|CONFLICT|PERMISSION_DENIED)$/;
+
+/** Names the keys of a step that has failed, with their lines if they are from a file. */
+function placeOf(batch: readonly Pair[]): string {
+  const ends = batch.filter((_, at) => at === 0 || at === batch.length - 1);
+  const places = ends.map(({ key, line }) => {
+    return `“${shown(excerpt(key, 0, 200))}”${line === undefined ? '' : ` (line ${line})`}`;
+  });
+  return `it failed at ${places.join(' to ')}`;
 }
 
 const results = { Export: 'exported', Copy: 'copied', Delete: 'deleted', Import: 'imported' };
@@ -202,7 +232,7 @@ function effectOf(job: Job, space: Space): string {
   const kind = space === 'keys' ? '' : 'New znodes are persistent, with the ACL of their parent. ';
   const rest = `Existing ${space} are skipped, unless you replace them. ${kind}${inSteps}`;
   return {
-    Export: `This saves the names and values of these ${space} as lines of JSON.`,
+    Export: `This saves the names and values of these ${space} as lines of JSON, as they are when you confirm.`,
     Copy: `This writes the values under new names. ${rest}`,
     Delete: `This deletes these ${space}, and stops if one has changed since now. ${inSteps}`,
     Import: `This writes the ${space} of the file. ${rest}`,
@@ -259,8 +289,9 @@ async function pairsInFile(file: File, signal: AbortSignal): Promise<readonly Pa
   if (file.size > 2 * bytesMax) throw new Error(tooLargeFile);
   const pairs: Pair[] = [];
   try {
-    for await (const { key, value, lease } of readKeyFile(chunksOf(file))) {
-      pairs.push({ key: byteText(key), value: byteText(value), revision: 0, lease: String(lease) });
+    for await (const { key, value, lease, line } of readKeyFile(chunksOf(file))) {
+      const texts = { key: byteText(key), value: byteText(value), lease: String(lease) };
+      pairs.push({ ...texts, revision: 0, line });
       if (pairs.length > keysMax || signal.aborted) break;
     }
   } catch (error) {

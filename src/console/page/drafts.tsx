@@ -22,14 +22,17 @@ const drafts = new Shown<ReadonlyMap<string, Draft>>(new Map());
 const inSight = new Shown('');
 
 /** A hook that returns the draft that is edited at a URL fragment, and a function that replaces it.
- * Null stands for no draft. */
+ * Null stands for no draft. A save may end after the operator has typed more, so it passes a
+ * function, which gets the draft of that moment and returns what is still unsaved. */
 export function useDraft<T>(place: string, name: string) {
   useLayoutEffect(() => {
     inSight.set(place);
     return () => void (inSight.value === place && inSight.set(''));
   }, [place]);
-  const keep = (value: T | null): void => {
+  const keep = (next: T | null | ((newest: T) => T | null)): void => {
     const all = new Map(drafts.value);
+    const newest = all.get(place)?.value as T | undefined;
+    const value = next instanceof Function ? ((newest && next(newest)) ?? null) : next;
     if (value === null) all.delete(place);
     else all.set(place, { name, value });
     drafts.set(all);

@@ -9,6 +9,7 @@ import { textBytes } from '../../base/text/byte-text.ts';
 import { sizeText } from '../../base/text/units.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { useDraft } from './drafts.tsx';
+import { leaseWarnings } from './lease-warnings.ts';
 import {
   Accordion,
   Answer,
@@ -16,15 +17,17 @@ import {
   Button,
   Empty,
   Facts,
+  Now,
   Opens,
   Problem,
   useMayWrite,
+  Warnings,
 } from './parts.tsx';
 import { href } from './route.ts';
 import { call, type Live, type ResponseOf, useLive } from './server.ts';
 import { type Pair, type Space, write } from './stored.ts';
 import { duration, nounOf, roughly, shownName } from './text.ts';
-import { type Edit, editOf, isChanged, ValueEditor } from './value-editor.tsx';
+import { type Edit, editOf, isChanged, unsavedOf, ValueEditor } from './value-editor.tsx';
 import { Difference, Value } from './value-view.tsx';
 
 /** The history of a key: its name, and its versions, the newest first. */
@@ -134,6 +137,10 @@ function Stored(props: {
     keep(next && isChanged(next) ? next : null);
     setUntouched(next);
   };
+  const saved = (value: string): void => {
+    keep((newest) => unsavedOf(newest, value));
+    setUntouched(null);
+  };
   const remove: Run = (signal) =>
     write(space, [{ key, value: null, expected: now.revision }], signal);
   const deletion = (
@@ -144,6 +151,7 @@ function Stored(props: {
           ? 'You can restore it from its history, until that is compacted.'
           : 'It cannot be undone.'}
       </p>
+      <Warnings of={leaseWarnings(space, 'Delete', [now])} />
     </Confirm>
   );
   const left = lease === '0' ? null : <TimeLeft lease={lease} />;
@@ -159,16 +167,22 @@ function Stored(props: {
         )}
       </div>
       {facts && <Facts of={{ ...facts, Size: sizeText(now.value.length), Lease: left }} />}
-      {edit && <ValueEditor {...{ space, now, edit, change }} />}
+      {edit && <ValueEditor {...{ space, now, edit, change, saved }} />}
       {!edit && (facts ? <Value bytes={now.value} /> : <Empty>{props.children}</Empty>)}
     </>
   );
 }
 
-function TimeLeft({ lease }: { readonly lease: string }): string {
+function TimeLeft({ lease }: { readonly lease: string }): VNode {
   const { value } = useLive('getLease', { lease });
-  const left = value && `, ${duration(value.remainingMillis)} of ${duration(value.ttlMillis)} left`;
-  return formatLeaseId(BigInt(lease)) + (left ?? '');
+  return (
+    <>
+      {formatLeaseId(BigInt(lease))}{' '}
+      <Now otherwise="may have ended">
+        {value && `(${duration(value.remainingMillis)} of ${duration(value.ttlMillis)} left)`}
+      </Now>
+    </>
+  );
 }
 
 function History({ past, now }: { past: Past; now: Pair }): VNode {

@@ -1,7 +1,8 @@
 /**
  * The tree of keys, which loads a directory when it is opened, and the results of a search.
  *
- * Invariant: a key is selected only while its tick is in the list.
+ * Invariant: a tick ends only if the operator hides it, or its key is deleted or no longer matches
+ * the search. Rows that other clients' writes move between the pages of a directory keep theirs.
  */
 
 import type { VNode } from 'preact';
@@ -12,8 +13,8 @@ import { sizeText } from '../../base/text/units.ts';
 import { Answer, Button, Empty, Problem } from './parts.tsx';
 import { hrefWith } from './route.ts';
 import { type Failure, type ResponseOf, useLive } from './server.ts';
-import { type Space, search } from './stored.ts';
-import { counted, nounOf, number, shown, shownName } from './text.ts';
+import { exists, type Space, search } from './stored.ts';
+import { counted, flat, moment, nounOf, number, shown, shownName } from './text.ts';
 
 type Entry = ResponseOf<'listDirectory'>['entries'][number];
 type Hit = ResponseOf<'search'>['hits'][number];
@@ -27,7 +28,12 @@ const pauseFactor = 10;
 const pauseMillisMin = 1000;
 
 /** The keys and prefixes that the user has ticked. The map's key is `${isPrefix} ${name}`. */
-export type Selection = ReadonlyMap<string, { readonly name: string; readonly isPrefix: boolean }>;
+export type Selection = ReadonlyMap<string, Ticked>;
+
+interface Ticked {
+  readonly name: string;
+  readonly isPrefix: boolean;
+}
 
 interface ListProps {
   readonly space: Space;
@@ -79,7 +85,10 @@ function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: s
   const request = { prefix: textBytes(prefix), from: textBytes(from) };
   const directory = useLive('listDirectory', { ...request, znodes: list.space === 'znodes' });
   const [wantsMore, setMore] = useState(false);
-  const { entries: rows = [], next = null } = directory.value ?? {};
+  // A write to an earlier page changes `from`. The rows stay until the new answer is here.
+  const answer = useRef(directory.value);
+  answer.current = directory.error ? undefined : (directory.value ?? answer.current);
+  const { entries: rows = [], next = null } = answer.current ?? {};
   const [, name = '', slash = ''] = /^([^/]*)(\/?)/.exec(list.current.slice(prefix.length)) ?? [];
   const wanted = prefix + name + (list.space === 'keys' ? slash : '');
   const last = rows.at(-1)?.key ?? rows.at(-1)?.prefix ?? '';
@@ -108,6 +117,7 @@ function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: s
           isOnly={rows.length === 1}
         />
       ))}
+      {directory.lag && <li class="muted">{directory.lag}</li>}
       {next !== null && wantsMore && <Rows list={list} prefix={prefix} from={next} />}
       {next !== null && !wantsMore && (
         <li class="line">
@@ -125,7 +135,11 @@ function Row(props: { list: ListProps; row: Entry; parent: string; isOnly: boole
   const { list, row, parent, isOnly } = props;
   const { key, prefix } = row;
   const leadsThere = prefix !== null && list.current.startsWith(prefix);
-  const [isOpen, setOpen] = useState(leadsThere || (isOnly && parent === ''));
+  const isInside = (one: Ticked): boolean =>
+    prefix !== null && one.name.startsWith(prefix) && !(one.isPrefix && one.name === prefix);
+  const [isOpen, setOpen] = useState(
+    () => leadsThere || (isOnly && parent === '') || [...list.selection.values()].some(isInside),
+  );
   useEffect(() => {
     if (leadsThere) setOpen(true);
   }, [list.current]);
@@ -135,7 +149,11 @@ function Row(props: { list: ListProps; row: Entry; parent: string; isOnly: boole
   }, [key === list.current]);
   const name = shownName((key ?? prefix ?? '').slice(parent.length)) || '(no name)';
   const withAllBelow = list.space === 'znodes' ? `${key}/` : prefix;
-  const toggle = { 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) };
+  const onClick = (): void => {
+    if (isOpen) untick(list, isInside);
+    setOpen(!isOpen);
+  };
+  const toggle = { 'aria-expanded': isOpen, onClick };
   return (
     <li>
       <div ref={line} class={`line ${key === list.current ? 'current' : ''}`}>
@@ -164,19 +182,26 @@ function Row(props: { list: ListProps; row: Entry; parent: string; isOnly: boole
   );
 }
 
+function untick(list: ListProps, isMeant: (one: Ticked) => boolean): void {
+  list.select((selection) => new Map([...selection].filter(([, one]) => !isMeant(one))));
+}
+
 function Check({ list, name, isPrefix }: { list: ListProps; name: string; isPrefix: boolean }) {
   const id = `${isPrefix} ${name}`;
   const isBelow = [...list.selection].some(([other, one]) => {
     return one.isPrefix && other !== id && name.startsWith(one.name);
   });
-  const set = (isTicked: boolean): void =>
-    list.select((selection) => {
-      if (selection.has(id) === isTicked) return selection;
-      const next = new Map(selection);
-      if (!next.delete(id)) next.set(id, { name, isPrefix });
-      return next;
-    });
-  useLayoutEffect(() => () => set(false), [id]);
+  const set = (isTicked: boolean): void => {
+    if (isTicked) list.select((selection) => new Map(selection).set(id, { name, isPrefix }));
+    else untick(list, (one) => one.name === name && one.isPrefix === isPrefix);
+  };
+  const isInTree = useRef(false);
+  isInTree.current = list.search === '' && list.selection.has(id);
+  // A ticked row that leaves the tree may only have moved to another page, so the server is asked.
+  const left = async (): Promise<void> => {
+    if (isInTree.current && !(await exists(list.space, name, isPrefix).catch(Boolean))) set(false);
+  };
+  useLayoutEffect(() => () => void left(), [id]);
   return (
     <input
       type="checkbox"
@@ -192,7 +217,12 @@ function Check({ list, name, isPrefix }: { list: ListProps; name: string; isPref
 /** Searches keys or znodes for a text, page by page, and returns the hits found so far. When the
  * data changes, it searches again, and shows the former hits until it has all the new ones. */
 function useSearch(space: Space, text: string) {
-  const [found, setFound] = useState({ hits: [] as Hit[], scanned: 0, state: 'Searching…' });
+  const [found, setFound] = useState({
+    hits: [] as Hit[],
+    scanned: 0,
+    state: 'Searching…',
+    isWhole: false,
+  });
   const [error, setError] = useState<Failure | null>(null);
   const cluster = useLive('getOverview').value;
   const stamp = useRef('');
@@ -205,8 +235,9 @@ function useSearch(space: Space, text: string) {
       for await (const part of search(space, { text: textBytes(text) }, stop.signal)) {
         [hits, scanned] = [hits.concat(part.hits), scanned + part.scanned];
         const isLast = part.next === null || hits.length >= hitsMax;
-        const state = isLast ? 'Type more to narrow the search.' : 'Searching…';
-        if (isFirst || isLast) setFound({ hits, scanned, state: part.next === null ? '' : state });
+        const more = part.next === null ? '' : ' Type more to narrow the search.';
+        const state = isLast ? `As of ${moment(Date.now())}.${more}` : 'Searching…';
+        if (isFirst || isLast) setFound({ hits, scanned, state, isWhole: part.next === null });
         if (isLast) return setError(null);
       }
     };
@@ -233,7 +264,12 @@ function useSearch(space: Space, text: string) {
 }
 
 function Results(list: ListProps): VNode {
-  const { hits, scanned, state, error } = useSearch(list.space, list.search);
+  const { hits, scanned, state, isWhole, error } = useSearch(list.space, list.search);
+  useLayoutEffect(() => {
+    // New hits may have pushed a ticked key beyond the end of results that are cut off.
+    const [keys, last] = [new Set(hits.map(({ key }) => key)), hits.at(-1)?.key ?? ''];
+    untick(list, ({ name }) => !keys.has(name) && (isWhole || name < last));
+  }, [hits]);
   if (error !== null) return <Problem error={error} />;
   const all = hits.map(({ key }) => [`false ${key}`, { name: key, isPrefix: false }] as const);
   return (
@@ -266,9 +302,8 @@ function Results(list: ListProps): VNode {
 }
 
 function Marked({ bytes, wanted }: { readonly bytes: string; readonly wanted: string }): VNode {
-  const flat = (part: string): string => shown(part.replace(/[\n\t]/g, ' '));
   const at = finderOf(wanted)(bytes);
-  if (at === -1) return <>{shown(bytes)}</>;
+  if (at === -1) return <>{flat(bytes)}</>;
   return (
     <>
       {flat(bytes.slice(0, at))}

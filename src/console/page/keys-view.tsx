@@ -3,7 +3,7 @@
  */
 
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { BulkActions } from './bulk-actions.tsx';
 import { KeyPanel, ZnodePanel } from './key-panel.tsx';
 import { KeyList, type Selection } from './key-tree.tsx';
@@ -27,6 +27,7 @@ export function KeysView(): VNode {
     select(new Map());
     setRound((last) => last + 1);
   };
+  useLayoutEffect(() => select(new Map()), [space, q]);
   const choose = (chosen: Space): void => {
     go({ space: chosen === 'keys' ? '' : chosen, key: '' });
   };

@@ -64,9 +64,9 @@ export function LoadView(): VNode {
       <MissingServers of={load.value?.missing ?? []} />
       {load.value?.samples.some(({ isPartial }) => isPartial) && (
         <p class="note warn">
-          In the shaded time, the cluster may have had more load than is shown.
-          {load.value.younger.length > 0 &&
-            ` A server's measurements begin at its last start: ${load.value.younger.join(', ')}.`}
+          In the shaded time, the cluster may have had more load than is shown: a member’s
+          measurements are lost when it restarts or is removed.
+          {load.value.younger.length > 0 && ` Started since: ${load.value.younger.join(', ')}.`}
         </p>
       )}
       <Answer to={load}>
@@ -88,12 +88,11 @@ export function LoadView(): VNode {
   );
 }
 
-/** A value of a sample. Zero requests at some servers say nothing about the cluster, so that is a
- * gap. */
+/** A value of a sample. Zero requests or errors at some servers say nothing about the cluster, so
+ * that is a gap. */
 function measured(sample: LoadSample, field: Measure): number | null {
-  return field === 'requests' && sample.isPartial && sample.requests === 0
-    ? null
-    : (sample[field] ?? null);
+  const isUnknown = sample.isPartial && /requests|errors/.test(field) && sample[field] === 0;
+  return isUnknown ? null : (sample[field] ?? null);
 }
 
 function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[] }): VNode {

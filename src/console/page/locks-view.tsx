@@ -6,8 +6,19 @@ import type { VNode } from 'preact';
 import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.ts';
 import { textBytes } from '../../base/text/byte-text.ts';
 import { Confirm, type Run } from './confirm.tsx';
-import { Answer, Badge, Card, Headline, Opens, SearchField, Table, useMayWrite } from './parts.tsx';
-import { href, hrefWith, useRoute } from './route.ts';
+import {
+  Answer,
+  Badge,
+  Card,
+  Headline,
+  Now,
+  Opens,
+  Pages,
+  SearchField,
+  Table,
+  useMayWrite,
+} from './parts.tsx';
+import { href, useRoute } from './route.ts';
 import { call, type ResponseOf, useLive } from './server.ts';
 import { counted, duration, number, roughly, runs, shown } from './text.ts';
 
@@ -48,19 +59,6 @@ export function LocksView(): VNode {
         <Answer to={leases}>{(part) => <LeaseList {...part} />}</Answer>
       </Card>
     </>
-  );
-}
-
-/** The links to the first and the next page of a list, whose position is in a URL parameter. */
-function Pages(props: { param: 'from' | 'shards' | 'lease'; next: string | null; noun: string }) {
-  const { param, next, noun } = props;
-  const isLater = Boolean(useRoute().params[param]);
-  if (!isLater && next === null) return null;
-  return (
-    <div class="buttons">
-      {isLater && <a href={hrefWith({ [param]: '' })}>First {noun}</a>}
-      {next !== null && <a href={hrefWith({ [param]: next })}>Next {noun}</a>}
-    </div>
   );
 }
 
@@ -128,9 +126,13 @@ function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]
           )}
           <td>
             {at < holders ? (
-              <Badge tone="good">{kind === 'election' ? 'leads' : 'holds'}</Badge>
+              <Now otherwise="may have lost it">
+                <Badge tone="good">{kind === 'election' ? 'leads' : 'holds'}</Badge>
+              </Now>
             ) : (
-              <Badge>waits</Badge>
+              <Now otherwise="was waiting">
+                <Badge>waits</Badge>
+              </Now>
             )}
           </td>
           <td class="mono wrap holder">
@@ -205,8 +207,10 @@ function Lease(props: ResponseOf<'getLease'> & { readonly id: string }): VNode {
         {id}
       </th>
       <td>
-        <meter max={ttlMillis} value={remainingMillis} aria-label={`Time left of ${id}`} />{' '}
-        {duration(Math.min(remainingMillis, ttlMillis))} of {duration(ttlMillis)}
+        <Now otherwise="may have ended">
+          <meter max={ttlMillis} value={remainingMillis} aria-label={`Time left of ${id}`} />{' '}
+          {duration(Math.min(remainingMillis, ttlMillis))} of {duration(ttlMillis)}
+        </Now>
       </td>
       <td class="wrap">
         {keys.map((key) => (

@@ -6,7 +6,7 @@
  */
 
 import { render, type VNode } from 'preact';
-import { useEffect, useErrorBoundary, useLayoutEffect } from 'preact/hooks';
+import { useEffect, useErrorBoundary } from 'preact/hooks';
 import { ActionsView } from './actions-view.tsx';
 import { ClusterPage, verdictOf } from './cluster-view.tsx';
 import { dropNotices, Notices, notify } from './confirm.tsx';
@@ -14,7 +14,7 @@ import { dropDrafts, hasDrafts, mayDiscard, OtherDrafts } from './drafts.tsx';
 import { KeysView } from './keys-view.tsx';
 import { LoadView } from './load-view.tsx';
 import { LocksView } from './locks-view.tsx';
-import { Badge, Button, dialog, Problem } from './parts.tsx';
+import { Badge, Button, dialog, LastKnown, Problem } from './parts.tsx';
 import { href, useRoute } from './route.ts';
 import {
   type Failure,
@@ -69,19 +69,26 @@ function Console(): VNode {
   useEffect(() => {
     document.title = [title, server, 'Quorate'].filter(Boolean).join(' · ');
   }, [title, server]);
-  if (need !== null) return <SignIn needed={need} />;
-  return (
+  const page = (
     <>
       <Sidebar current={title} cluster={cluster} isLive={failure === null} />
       <main>
-        {failure !== null && <Outage failure={failure} cluster={cluster} />}
+        <div class="banners">
+          {failure === null ? <LastKnown /> : <Outage failure={failure} cluster={cluster} />}
+        </div>
         <OtherDrafts />
         <Guard key={title}>
           <View />
         </Guard>
-        <Dialog key={`dialog of ${title}`} />
       </main>
       <Notices />
+    </>
+  );
+  // The dialog is outside of the view, so that its input outlasts Back and a new sign-in.
+  return (
+    <>
+      {need === null ? page : <SignIn needed={need} />}
+      {useShown(dialog)}
     </>
   );
 }
@@ -143,12 +150,6 @@ function SignIn({ needed }: { readonly needed: string }): VNode {
 function Guard({ children }: { readonly children: VNode }): VNode {
   const [error] = useErrorBoundary(reportError);
   return error ? <Problem error={{ message: `this view has failed: ${error}` }} /> : children;
-}
-
-/** Shows the open dialog, if any, and closes it when the user leaves the view. */
-function Dialog(): VNode | null {
-  useLayoutEffect(() => () => dialog.set(null), []);
-  return useShown(dialog);
 }
 
 function Sidebar(props: { current: string; cluster: Overview | undefined; isLive: boolean }) {
@@ -217,6 +218,7 @@ function Outage({ failure, cluster }: { failure: Failure; cluster: Overview | un
 
 /** Removes all that the user has typed or started. */
 function forget(): void {
+  dialog.set(null);
   dropDrafts();
   dropNotices();
 }

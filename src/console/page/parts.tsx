@@ -7,7 +7,7 @@ import { useState } from 'preact/hooks';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import type { MissingServer } from '../../proto/generated/json/quorate/v1/quorate.ts';
 import { go, hrefWith, type Params, useRoute } from './route.ts';
-import { type Failure, type Live, Shown, useLive } from './server.ts';
+import { type Failure, type Live, Shown, useIsCurrent, useLive } from './server.ts';
 import { sentence, textOf } from './text.ts';
 
 /** The meaning that the colour of a badge or a dot conveys. */
@@ -43,6 +43,19 @@ export function Headline({ title, children }: Parent & { readonly title: string 
     <div class="headline">
       <h1>{title}</h1>
       <p>{children}</p>
+    </div>
+  );
+}
+
+/** The links to the first and the next page of a list, whose position is in a URL parameter. */
+export function Pages(props: { param: keyof Params; next: string | null; noun: string }) {
+  const { param, next, noun } = props;
+  const isLater = Boolean(useRoute().params[param]);
+  if (!isLater && next === null) return null;
+  return (
+    <div class="buttons">
+      {isLater && <a href={hrefWith({ [param]: '' })}>First {noun}</a>}
+      {next !== null && <a href={hrefWith({ [param]: next })}>Next {noun}</a>}
     </div>
   );
 }
@@ -93,6 +106,15 @@ export function Problem({ error }: { readonly error: Pick<Failure, 'message'> })
   );
 }
 
+/** Shows each sentence as a warning. */
+export function Warnings({ of }: { readonly of: readonly string[] }) {
+  return of.map((text) => (
+    <p key={text} class="note warn">
+      {text}
+    </p>
+  ));
+}
+
 /** Names the members whose part of an answer is missing. */
 export function MissingServers(props: { readonly of: readonly MissingServer[] }): VNode | null {
   if (props.of.length === 0) return null;
@@ -101,11 +123,35 @@ export function MissingServers(props: { readonly of: readonly MissingServer[] })
 }
 
 /** Renders a query's response with `children` once it has arrived. Until then it shows "Loading…",
- * or the query's error. */
+ * or the query's error. It says so if the response lags behind the data. */
 export function Answer<T>(props: { to: Live<T>; children: (value: T) => ComponentChildren }) {
-  const { value, error } = props.to;
+  const { value, error, lag } = props.to;
   if (error !== undefined) return <Problem error={error} />;
-  return value === undefined ? <p class="empty late">Loading…</p> : props.children(value);
+  if (value === undefined) return <p class="empty late">Loading…</p>;
+  return (
+    <>
+      {props.children(value)}
+      {lag && <small>{lag}</small>}
+    </>
+  );
+}
+
+/** Says that the page shows the past, while its server gets no writes. */
+export function LastKnown(): VNode | null {
+  const cluster = useLive('getOverview').value;
+  if (!cluster?.oldBecause) return null;
+  return (
+    <p class="note warn">
+      {cluster.status.self.name} {cluster.oldBecause}, so its data may be out of date. Locks and
+      leases may have ended.
+    </p>
+  );
+}
+
+/** Shows something that is true only of the present, such as the time that a lease has left.
+ * @param props.otherwise is shown instead while the page has only the last known state */
+export function Now({ children, otherwise }: Parent & { readonly otherwise: string }) {
+  return useIsCurrent() ? children : <Badge tone="warn">{otherwise}</Badge>;
 }
 
 /** A table that scrolls sideways on a narrow screen, except for a last column of actions. Headings

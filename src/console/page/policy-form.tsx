@@ -51,6 +51,14 @@ export function PolicyForm(): VNode {
     keep(all.length > 0 ? all : null);
   };
   const changed = edits.filter(({ base, text }) => text.trim() !== base);
+  const saved = (): void =>
+    keep((newest) => {
+      const left = newest.flatMap((edit) => {
+        const sent = changed.find(({ name }) => name === edit.name)?.text;
+        return sent === edit.text ? [] : { ...edit, base: sent?.trim() ?? edit.base };
+      });
+      return left.length > 0 ? left : null;
+    });
   const field = ({ name, value }: { name: string; value: string }): VNode => (
     <label key={name}>
       <span>
@@ -74,10 +82,7 @@ export function PolicyForm(): VNode {
       <Overtaken edits={changed} />
       <div class="buttons">
         {draft && <Button onClick={() => keep(null)}>Discard</Button>}
-        <Opens
-          disabled={changed.length === 0}
-          dialog={<Change edits={changed} done={() => keep(null)} />}
-        >
+        <Opens disabled={changed.length === 0} dialog={<Change edits={changed} done={saved} />}>
           Change the policy…
         </Opens>
       </div>

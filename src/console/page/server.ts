@@ -82,6 +82,8 @@ const followedMax = 100;
 export interface Live<T> {
   readonly value?: T;
   readonly error?: Failure;
+  /** Why `value` is not renewed as soon as the data changes, as a sentence. */
+  readonly lag?: string;
 }
 
 /** An observable value. Components that read it with `useShown` are rendered again when it
@@ -142,6 +144,13 @@ export function useLive<N extends NonNullable<Query['query']>['$case']>(
   const answer = answers.get(id) ?? new Shown({});
   answers.set(id, answer);
   return useShown(answer, followSoon) as Live<ResponseOf<N>>;
+}
+
+/** A hook that returns whether the page shows the present. If its server is gone or gets no writes,
+ * it shows the last known state, in which locks and leases never end. */
+export function useIsCurrent(): boolean {
+  const oldBecause = useLive('getOverview').value?.oldBecause;
+  return useShown(outage) === null && !oldBecause;
 }
 
 /** Calls a method once. Rejects with a `Failure`, which says so if a change may have been made. */
@@ -231,6 +240,7 @@ async function post(name: Name, body: string, signal: AbortSignal) {
   return Promise.reject({ code, message });
 }
 
+const slow = 'There are many keys to search, so this list may be up to 10 seconds old.';
 const gone: Failure = { code: 'DISCONNECTED', message: 'the server does not answer' };
 const tooLate: Failure = { code: 'TIMEOUT', message: 'the server did not answer in time' };
 const cancelled: Failure = { code: 'CANCELLED', message: 'it was cancelled' };
@@ -256,6 +266,9 @@ export async function follow(): Promise<void> {
   // Beyond the server's limit, only the first six and the newest queries are subscribed. The
   // directories that were opened first keep their last response.
   const all = [...answers].filter((_, at) => at < 6 || at >= answers.size + 6 - followedMax);
+  for (const [, left] of [...answers].slice(6, 6 + answers.size - all.length)) {
+    left.set({ ...left.value, lag: 'This is not renewed, because too many directories are open.' });
+  }
   let silence = 0;
   const keepWaiting = (): void => {
     clearTimeout(silence);
@@ -267,10 +280,11 @@ export async function follow(): Promise<void> {
     const response = await post('subscribe', JSON.stringify({ queries }), own.signal);
     outage.set(null);
     needed.set(null);
-    for await (const { at, result } of updatesOf(response, keepWaiting)) {
-      const value = received(result?.value);
-      if (result)
-        all[at]?.[1].set(result.$case === 'error' ? { error: value as Failure } : { value });
+    for await (const { at, result, isSlow } of updatesOf(response, keepWaiting)) {
+      if (!result) continue;
+      const value = received(result.value);
+      const live = result.$case === 'error' ? { error: value as Failure } : { value };
+      all[at]?.[1].set(isSlow ? { ...live, lag: slow } : live);
     }
   } catch (error) {
     const failure = error instanceof Error ? gone : (error as Failure);

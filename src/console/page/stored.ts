@@ -7,6 +7,7 @@
 
 import { textBytes } from '../../base/text/byte-text.ts';
 import { call, type Failure, type RequestOf } from './server.ts';
+import { shownName } from './text.ts';
 
 /** The two namespaces of a cluster: the key-value store, and ZooKeeper's znodes. */
 export type Space = 'keys' | 'znodes';
@@ -19,6 +20,8 @@ export interface Pair {
   readonly revision: number;
   /** The id of the key's lease, or of an ephemeral znode's session, in decimal; `0`: none. */
   readonly lease: string;
+  /** The line of the file from which the key is imported. */
+  readonly line?: number;
 }
 
 /** Sets or deletes a key or a znode. */
@@ -54,6 +57,14 @@ export async function* search(space: Space, request: RequestOf<'search'>, signal
   }
 }
 
+/** Whether a key or a znode exists, or any with a prefix. */
+export async function exists(space: Space, name: string, isPrefix: boolean): Promise<boolean> {
+  if (!isPrefix) return (await read(space, name)) !== null;
+  const request = { prefix: textBytes(name), znodes: space === 'znodes' };
+  const { hits, next } = await call('search', request);
+  return hits.length > 0 || next !== null;
+}
+
 /** Reads many keys or znodes, a few at a time. */
 export async function* readAll(space: Space, keys: readonly string[], signal?: AbortSignal) {
   for (let at = 0; at < keys.length; at += readsMax) {
@@ -75,8 +86,13 @@ export async function write(space: Space, changes: readonly Change[], signal?: A
   const { succeeded, revision } = await transact({ compares, success }, signal);
   if (succeeded) return `saved in revision ${revision}`;
   const [one, other] = changes;
-  if (one === undefined || other !== undefined)
-    throw new Error('someone has changed a key meanwhile');
+  if (one === undefined || other !== undefined) {
+    const seen = new Map(changes.map(({ key, expected }) => [key, expected]));
+    const all = (await Array.fromAsync(readAll(space, [...seen.keys()], signal))).flat();
+    const changed = all.find(({ key, revision }) => revision !== seen.get(key));
+    const which = changed ? `the key ${shownName(changed.key)}` : 'a key';
+    throw new Error(`someone has changed ${which} meanwhile`);
+  }
   // The other write may be the operator's own, whose answer was lost.
   const now = await read(space, one.key, signal);
   if (now?.value === one.value) return 'nothing was changed: the key is like this already';

@@ -14,6 +14,7 @@ import {
   Empty,
   Facts,
   Headline,
+  Now,
   Opens,
   SearchField,
   Split,
@@ -22,7 +23,8 @@ import {
 } from './parts.tsx';
 import { go, href, hrefWith, useRoute, wholeOf } from './route.ts';
 import { call, type ResponseOf, useLive } from './server.ts';
-import { counted, moment, number, shown, textOf } from './text.ts';
+import { counted, duration, flat, moment, number, shown, textOf } from './text.ts';
+import { isJson } from './value-text.ts';
 import { Value } from './value-view.tsx';
 
 /** The size of one page: how many streams are listed, and how many records and bytes are read. */
@@ -38,6 +40,9 @@ const atEnd = { seq: '', after: '', time: '' };
 const none = { ...atEnd, stream: '' };
 
 type Records = ResponseOf<'read'>;
+type State = ResponseOf<'getStream'>;
+
+const isSealed = ({ views }: State): boolean => (views.at(-1)?.endSeq ?? null) !== null;
 
 /** The console's view of streams: their list, and the records of the chosen stream. */
 export function StreamsView(): VNode {
@@ -70,6 +75,7 @@ function StreamList(): VNode {
           <a class="name" href={href('streams', { q, from, stream: utf8Text(name) })}>
             {shown(utf8Text(name))}
           </a>
+          {isSealed(state) && <Badge>sealed</Badge>}
           <small>{number(state.nextSeq - state.firstSeq)}</small>
         </div>
       ))}
@@ -115,7 +121,9 @@ function Stream({ stream }: { readonly stream: string }): VNode {
       <div class="card-head">
         <h2 class="mono">{shown(utf8Text(stream))}</h2>
         {isTail ? (
-          <Badge tone="good">following the end</Badge>
+          <Now otherwise="the last known end">
+            <Badge tone="good">following the end</Badge>
+          </Now>
         ) : (
           <a href={hrefWith(atEnd)}>Follow the end</a>
         )}
@@ -126,32 +134,59 @@ function Stream({ stream }: { readonly stream: string }): VNode {
         <input name="time" type="datetime-local" step={1} aria-label="Time" />
         <button type="submit">Jump</button>
       </form>
-      <Answer to={error ? { error } : records}>{(value) => <RecordList {...value} />}</Answer>
+      <Answer to={error ? { error } : records}>
+        {(value) => <RecordList stream={stream} {...value} />}
+      </Answer>
     </>
   );
 }
 
-function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VNode {
-  const { stream, id, firstSeq, nextSeq, bytes } = props;
+function About(props: State & { readonly stream: string }): VNode {
+  const { stream, id, firstSeq, nextSeq, bytes, views, retention } = props;
   const range = nextSeq > firstSeq ? `${number(firstSeq)} to ${number(nextSeq - 1)}` : 'none';
   // The stream's id is sent too, so that only the stream that was shown when the dialog opened is
   // deleted, never a later stream of the same name.
   const run: Run = async (signal) => {
     await call('deleteStream', { stream, streamId: id }, signal);
-    go(none);
     return 'the stream is deleted';
   };
   const deletion = (
-    <Confirm title={`Delete ${shown(utf8Text(stream))}?`} verb="Delete" isDangerous run={run}>
+    <Confirm
+      title={`Delete ${shown(utf8Text(stream))}?`}
+      verb="Delete"
+      isDangerous
+      run={run}
+      after={() => go(none)}
+    >
       <p>
         Its records and consumer groups are deleted, and programs that follow it get an error. It
         cannot be undone.
       </p>
+      {/^machine\/.+\/\//s.test(stream) && (
+        <p class="note warn">This stream belongs to a state machine, which may lose its state.</p>
+      )}
     </Confirm>
   );
+  const { view = 1, firstSeq: viewSeq = 1 } = views.at(-1) ?? {};
+  const kept = [
+    retention?.recordsMax && counted(retention.recordsMax, 'record'),
+    retention?.bytesMax && sizeText(retention.bytesMax),
+    retention?.ageMillisMax && duration(retention.ageMillisMax),
+  ];
+  const facts = {
+    Records: range,
+    Size: sizeText(bytes),
+    View: view > 1 ? `${view}, from record ${number(viewSeq)}` : null,
+    Retention: kept.filter(Boolean).join(', ') || null,
+  };
   return (
     <>
-      <Facts of={{ Records: range, Size: sizeText(bytes) }} />
+      {isSealed(props) && (
+        <p class="note warn">
+          This stream is sealed. Appends fail until a program opens view {view + 1}.
+        </p>
+      )}
+      <Facts of={facts} />
       <Groups stream={stream} />
       {useMayWrite() && (
         <div class="buttons">
@@ -165,17 +200,27 @@ function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VN
 function Groups({ stream }: { readonly stream: string }): VNode {
   const groups = useLive('listGroups', { stream }).value?.groups ?? [];
   const mayWrite = useMayWrite();
-  const heads = ['Consumer group', 'Waiting>', 'In work>', 'Delayed>'];
+  const heads = ['Consumer group', 'Waiting>', 'In work>', 'Delayed>', 'Dead letters>'];
+  // Consumers may choose another stream for their dead letters, which the cluster does not know.
+  const prefix = `dead/${stream}/`;
+  const dead = useLive('listStreams', { prefix, limit: 1000 }).value?.streams ?? [];
+  const letters = (group: string): VNode | string => {
+    const { name, state } = dead.find((one) => one.name === prefix + group) ?? {};
+    if (!name || !state) return '–';
+    const count = number(state.nextSeq - state.firstSeq);
+    return <a href={href('streams', { stream: utf8Text(name) })}>{count}</a>;
+  };
   return (
     <Table label="Consumer groups" heads={mayWrite ? [...heads, 'Action'] : heads}>
       {groups.map(({ name, waiting, held, delayed, isPaused }) => (
         <tr key={name}>
           <th scope="row">
-            {name} {isPaused && <Badge tone="warn">paused</Badge>}
+            {shown(utf8Text(name))} {isPaused && <Badge tone="warn">paused</Badge>}
           </th>
           <td class="number">{number(waiting)}</td>
           <td class="number">{number(held)}</td>
           <td class="number">{number(delayed)}</td>
+          <td class="number">{letters(name)}</td>
           {mayWrite && (
             <td>
               <PauseOrResume stream={stream} group={name} isPaused={isPaused} />
@@ -206,7 +251,27 @@ function PauseOrResume(props: { stream: string; group: string; isPaused: boolean
   return <Opens dialog={dialog}>{verb}</Opens>;
 }
 
-function RecordList({ records, firstSeq, nextSeq }: Records): VNode {
+/** Says why a record was given up, if it is a dead letter. Its consumer has appended the reason to
+ * a second stream, in the same transaction. */
+function WhyDead({ stream, record }: { stream: string; record: Records['records'][number] }) {
+  const request = { stream: `${stream}.errors`, sinceMillis: record.timeMillis, limit: 200 };
+  const found = useLive('read', request).value?.records.find((one) => one.index === record.index);
+  const text = textOf(found?.data ?? '') ?? '';
+  const { stream: queue, group, seq, deliveries, error } = Object(isJson(text) && JSON.parse(text));
+  if (typeof error !== 'string') return null;
+  const named = (name: unknown): string => shown(utf8Text(String(name)));
+  return (
+    <p class="note warn">
+      The group {named(group)} gave up{' '}
+      <a href={href('streams', { stream: utf8Text(String(queue)), seq: String(seq) })}>
+        record {String(seq)} of {named(queue)}
+      </a>{' '}
+      after {counted(Number(deliveries), 'attempt')}: {named(error)}
+    </p>
+  );
+}
+
+function RecordList({ stream, records, firstSeq, nextSeq }: Records & { stream: string }): VNode {
   if (records.length === 0) return <Empty>There are no records here.</Empty>;
   const numbers = records.map(({ seq }) => seq);
   const [first, last] = [Math.min(...numbers), Math.max(...numbers)];
@@ -214,7 +279,7 @@ function RecordList({ records, firstSeq, nextSeq }: Records): VNode {
     <>
       <span class="mono muted seq">{String(seq).padStart(String(last).length)}</span>
       {key !== '' && <Badge>{shown(utf8Text(key))}</Badge>}
-      <span class="mono data">{shown(excerpt(data, 0, 200))}</span>
+      <span class="mono data">{flat(excerpt(data, 0, 200))}</span>
       <small>{moment(timeMillis)}</small>
     </>
   );
@@ -225,7 +290,12 @@ function RecordList({ records, firstSeq, nextSeq }: Records): VNode {
         idOf={({ seq }) => seq}
         summary={summary}
       >
-        {({ data }) => <Value bytes={data} />}
+        {(record) => (
+          <>
+            <WhyDead stream={stream} record={record} />
+            <Value bytes={record.data} />
+          </>
+        )}
       </Accordion>
       <div class="buttons">
         {first > firstSeq && <a href={hrefWith({ ...atEnd, seq: String(first - 1) })}>Earlier</a>}

@@ -5,12 +5,32 @@
 import { textBytes } from '../../base/text/byte-text.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import type { RevisionTime } from '../../proto/generated/json/quorate/console/v1/console.ts';
-import type { Space } from './stored.ts';
 
 /** Decodes a string with one character per byte as UTF-8; null: the bytes are not valid UTF-8. */
 export function textOf(bytes: string): string | null {
   return /[\x80-\xff]/.test(bytes) ? decodeUtf8(textBytes(bytes)) : bytes;
 }
+
+/** Patterns for the scripts whose spelling needs no joiners, for a letter of any other script, and
+ * for a letter that is written from right to left. */
+const unjoined = String.raw`[\p{sc=Latn}\p{sc=Grek}\p{sc=Cyrl}\p{sc=Hani}\p{sc=Zinh}]`;
+const joining = String.raw`[[\p{L}\p{M}]--${unjoined}]\p{M}{0,3}`;
+const rightToLeft = String.raw`[\p{sc=Arab}\p{sc=Hebr}]`;
+
+/** Matches a control or format character. The group has those that are part of ordinary text: the
+ * joiners in emoji and in scripts such as Persian, regional flags, and marks beside Arabic or
+ * Hebrew. Elsewhere, as between Latin letters, they would make two names look the same. */
+const invisible = new RegExp(
+  String.raw`(?=[\p{Cc}\p{Cf}\u{1f3f4}])(?:(` +
+    [
+      String.raw`(?<=[\p{ExtPict}\p{EMod}]\ufe0f?)\u200d(?=\p{ExtPict})`,
+      String.raw`\u{1f3f4}(?:[\u{e0061}-\u{e007a}]{4,6}\u{e007f})?`,
+      String.raw`(?<=${joining})[\u200c\u200d]`,
+      String.raw`(?<=${rightToLeft})[\u200e\u200f\u061c]|[\u200e\u200f\u061c](?=${rightToLeft})`,
+    ].join('|') +
+    String.raw`)|[\p{Cc}\p{Cf}])`,
+  'gv',
+);
 
 /**
  * Formats bytes as text, with escapes for characters that are invisible or would reorder their
@@ -24,7 +44,13 @@ export function shown(bytes: string, keepsLines = false): string {
     return code < 256 ? `\\x${hexOf(char)}` : `\\u{${code.toString(16)}}`;
   };
   const text = textOf(bytes);
-  return text?.replace(/[\p{Cc}\p{Cf}]/gu, escaped) ?? bytes.replace(/[^ -~]/g, escaped);
+  if (text === null) return bytes.replace(/[^ -~]/g, escaped);
+  return text.replace(invisible, (char, ordinary?: string) => ordinary ?? escaped(char));
+}
+
+/** Formats a part of a value for a list, on one line. */
+export function flat(bytes: string): string {
+  return shown(bytes.replace(/\r?\n|\t/g, ' '));
 }
 
 /** Formats the name of a key, a user or the like. Spaces at its ends would be invisible, so they
@@ -38,9 +64,20 @@ export function hexOf(bytes: string): string {
   return Array.from(bytes, (char) => char.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');
 }
 
+/** How all lines of a text end; null: they end in different ways. */
+export function lineEndOf(bytes: string): '\n' | '\r\n' | null {
+  if (!bytes.includes('\r')) return '\n';
+  return /\r(?!\n)|(?<!\r)\n/.test(bytes) ? null : '\r\n';
+}
+
+/** Whether bytes are text for people, however its lines end. */
+export function isText(bytes: string): boolean {
+  return !/[\0-\x08\x0b\x0c\x0e-\x1f]/.test(bytes) && textOf(bytes) !== null;
+}
+
 /** Whether a text field can hold these bytes without changing them. */
 export function isPlainText(bytes: string): boolean {
-  return !/[\0-\x08\x0b-\x1f]/.test(bytes) && textOf(bytes) !== null;
+  return isText(bytes) && lineEndOf(bytes) !== null;
 }
 
 /** Formats a number with thousands separators, such as `12,345`. */
@@ -94,6 +131,6 @@ export function runs(numbers: readonly number[]): string {
 }
 
 /** What one entry of a namespace is called: `key` or `znode`. */
-export function nounOf(space: Space): string {
+export function nounOf(space: string): string {
   return space.slice(0, -1);
 }

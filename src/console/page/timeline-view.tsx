@@ -6,7 +6,7 @@ import type { VNode } from 'preact';
 import { Answer, Badge, Choice, Empty, Headline, MissingServers, SearchField } from './parts.tsx';
 import { go, useRoute } from './route.ts';
 import { type ResponseOf, useLive } from './server.ts';
-import { moment, textOf } from './text.ts';
+import { moment, sentence, textOf } from './text.ts';
 
 type TimelineEvent = ResponseOf<'getTimeline'>['events'][number];
 type HistoryRow = ResponseOf<'history'>['rows'][number];
@@ -91,7 +91,8 @@ function membershipEvents(history: readonly HistoryRow[]): readonly TimelineEven
     if (row.joint) continue;
     const difference = before === undefined ? null : differenceOf(before, row);
     // A drain or a move of the leadership changes no vote, so its reason is the event's text.
-    const [text, detail] = difference === '' ? [reason, ''] : [difference, reason];
+    const [text, detail] =
+      difference === '' ? [reason, ''] : [difference, reason && sentence(reason)];
     if (text)
       events.push({
         time: row.timeMillis,
@@ -126,6 +127,6 @@ function differenceOf(before: HistoryRow, now: HistoryRow): string {
   };
   return Object.entries(changes)
     .filter(([, names]) => names.length > 0)
-    .map(([what, names]) => `${names.join(' and ')} ${what}`)
-    .join(', ');
+    .map(([what, names]) => `${new Intl.ListFormat('en-GB').format(names)} ${what}`)
+    .join('; ');
 }

@@ -8,6 +8,7 @@ import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import {
   type Names,
   namesOfRange,
+  neededAccess,
   permissionKinds,
   rangeOfNames,
   validateNames,
@@ -336,13 +337,25 @@ function AddRole(): VNode {
   );
 }
 
+/** The accesses that allow something for these names. Locks and the like are written only by those
+ * who may also read them. */
+function accessesFor(names: Names): typeof accesses {
+  const [only, other] = neededAccess(rangeOfNames(names));
+  const isComposed = /locks|elections|shards|machines/.test(names.on);
+  const isOffered = (access: string): boolean =>
+    only && !other ? access === only : !(isComposed && access === 'write');
+  return Object.fromEntries(Object.entries(accesses).filter(([access]) => isOffered(access)));
+}
+
 function GrantPermission({ role }: { readonly role: string }): VNode {
-  const [access, setAccess] = useState('read');
+  const [wanted, setAccess] = useState('read');
   const [on, setOn] = useState<Names['on']>('keys');
   const [match, setMatch] = useState<'prefix' | 'name' | 'all'>('prefix');
   const [text, setText] = useState('');
   const isAll = match === 'all';
   const names = { on, name: textBytes(utf8Text(isAll ? '' : text)), isPrefix: match !== 'name' };
+  const offered = accessesFor(names);
+  const access = wanted in offered ? wanted : (Object.keys(offered).at(-1) ?? wanted);
   // A grant replaces the permission for the same names, so it must include what that one allows.
   const held = useLive('getUsers')
     .value?.roles.find(({ name }) => name === role)
@@ -354,10 +367,10 @@ function GrantPermission({ role }: { readonly role: string }): VNode {
   const matches = { prefix: 'With a prefix', name: 'With one name', all: 'All' };
   return (
     <Ask title={title} $case="grantPermission" value={value} error={error}>
-      <Choice label="Access" options={accesses} value={access} choose={setAccess} />
       <Select label="On" options={permissionKinds} value={on} choose={setOn} />
       <Choice label="Which" options={matches} value={match} choose={setMatch} />
       {!isAll && <Field label={names.isPrefix ? 'Prefix' : 'Name'} value={text} change={setText} />}
+      <Choice label="Access" options={offered} value={access} choose={setAccess} />
       {(isAll || text !== '') && (
         <p>
           The users of this role may then {accesses[both]?.toLowerCase()} {namesText(names)}.

@@ -10,9 +10,9 @@ import { utf8Text } from '../../base/text/byte-text.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { mayDiscard } from './drafts.tsx';
 import { Button, Choice, Field, Opens, Problem } from './parts.tsx';
-import { go } from './route.ts';
+import { href, useRoute } from './route.ts';
 import { type Pair, type Space, write } from './stored.ts';
-import { hexOf, isPlainText, nounOf, shown, textOf } from './text.ts';
+import { hexOf, isPlainText, lineEndOf, nounOf, shown, textOf } from './text.ts';
 import { Difference, Value } from './value-view.tsx';
 
 const formats = { text: 'Text', hex: 'Hex' };
@@ -21,6 +21,8 @@ const formats = { text: 'Text', hex: 'Hex' };
 interface Typed {
   readonly format: keyof typeof formats;
   readonly text: string;
+  /** What a line break of the text stands for. A text field turns each into a line feed. */
+  readonly lineEnd: string;
 }
 
 /** An edit that is not saved yet. */
@@ -29,11 +31,18 @@ export interface Edit extends Typed {
   readonly base: Pair;
   /** The value of an earlier edit that another write has overtaken, to copy from. */
   readonly overtaken?: string;
+  /** The value that was saved while the operator typed on. The edit continues from that version. */
+  readonly saved?: string;
 }
 
 /** Begins an edit: as text, or in hex if a text field would change the bytes. */
 export function editOf(base: Pair): Edit {
   return { base, ...typedOf(base.value, isPlainText(base.value) ? 'text' : 'hex') };
+}
+
+/** What remains of an edit after `value` was saved; null: nothing was typed since. */
+export function unsavedOf(edit: Edit, value: string): Edit | null {
+  return bytesOf(edit) === value ? null : { ...edit, saved: value };
 }
 
 /** Whether an edit has anything that would be missed. */
@@ -42,12 +51,13 @@ export function isChanged(edit: Edit): boolean {
 }
 
 function typedOf(bytes: string, format: Typed['format']): Typed {
-  return { format, text: format === 'hex' ? hexOf(bytes) : (textOf(bytes) ?? '') };
+  const text = format === 'hex' ? hexOf(bytes) : (textOf(bytes) ?? '').replaceAll('\r\n', '\n');
+  return { format, text, lineEnd: lineEndOf(bytes) ?? '\n' };
 }
 
 /** The bytes of a typed value, one per character; null: it is not valid hex. */
-function bytesOf({ format, text }: Typed): string | null {
-  if (format === 'text') return utf8Text(text);
+function bytesOf({ format, text, lineEnd }: Typed): string | null {
+  if (format === 'text') return utf8Text(text.replaceAll('\n', lineEnd));
   const digits = text.replace(/\s/g, '');
   if (digits.length % 2 !== 0 || /[^\da-f]/i.test(digits)) return null;
   return digits.replace(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)));
@@ -76,8 +86,11 @@ function ValueField(props: { typed: Typed; rows: number; change(typed: Typed): v
         aria-label={typed.format === 'text' ? 'Value' : 'Value in hex'}
         aria-invalid={bytes === null}
         value={typed.text}
-        onInput={(event) => change({ format: typed.format, text: event.currentTarget.value })}
+        onInput={(event) => change({ ...typed, text: event.currentTarget.value })}
       />
+      {typed.format === 'text' && typed.lineEnd !== '\n' && (
+        <small>Lines end as on Windows, also those that you add.</small>
+      )}
       {bytes === null && <Problem error={{ message: `this is not valid hex: ${why}` }} />}
       {bytes !== null && bytes === refused && (
         <Problem error={{ message: 'these bytes are not plain text, so they stay in hex' }} />
@@ -86,21 +99,24 @@ function ValueField(props: { typed: Typed; rows: number; change(typed: Typed): v
   );
 }
 
-/** Edits a value. @param props.change takes null when the edit is saved or discarded */
+/** Edits a value. @param props.change takes null when the edit is discarded */
 export function ValueEditor(props: {
   space: Space;
   now: Pair;
   edit: Edit;
   change(edit: Edit | null): void;
+  saved(value: string): void;
 }): VNode {
-  const { space, now, edit, change } = props;
+  const { space, now, change } = props;
+  const { saved, ...rest } = props.edit;
+  const edit = saved === now.value && now.revision > 0 ? { ...rest, base: now } : props.edit;
   const { base } = edit;
   const editor = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => editor.current?.querySelector('textarea')?.focus(), []);
   const value = bytesOf(edit);
   const save: Run = async (signal) => {
     const line = await write(space, [{ key: base.key, value, expected: base.revision }], signal);
-    change(null);
+    props.saved(value ?? '');
     return line;
   };
   const review = (
@@ -164,16 +180,14 @@ function Overtaken({ space, now, edit, change }: Parameters<typeof ValueEditor>[
 export function NewKey({ space, near }: { space: Space; near: string }): VNode {
   const directory = textOf(near.slice(0, near.lastIndexOf('/') + 1));
   const [name, setName] = useState(directory || (space === 'znodes' ? '/' : ''));
-  const [typed, setTyped] = useState<Typed>({ format: 'text', text: '' });
+  const [typed, setTyped] = useState(typedOf('', 'text'));
+  const [params] = useState(useRoute().params);
   const [key, value] = [utf8Text(name), bytesOf(typed)];
-  const create: Run = async (signal) => {
-    const line = await write(space, [{ key, value, expected: 0 }], signal);
-    go({ key });
-    return line;
-  };
+  const create: Run = (signal) => write(space, [{ key, value, expected: 0 }], signal);
+  const open = (): void => location.assign(href('keys', { ...params, key }));
   const state = { isReady: name !== '' && value !== null, hasDraft: typed.text !== '' };
   return (
-    <Confirm title={`New ${nounOf(space)}`} verb="Create" run={create} {...state}>
+    <Confirm title={`New ${nounOf(space)}`} verb="Create" run={create} after={open} {...state}>
       <Field label="Name" value={name} change={setName} />
       {name !== name.trim() && <p class="note warn">The name begins or ends with a space.</p>}
       <ValueField typed={typed} rows={8} change={setTyped} />

@@ -386,6 +386,182 @@ visit('shards have their owners, and Top finds a prefix without a slash', async 
   await page.getByText('session:', { exact: true }).first().waitFor();
 });
 
+/** Holds the page's calls of a method back, until the returned function is called. */
+async function holdBack(method: string): Promise<() => void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  await page.route(`**/${method}`, (route) => promise.then(() => route.continue()));
+  return resolve;
+}
+
+visit('an export and a copy have the values from when they are confirmed', async (hands) => {
+  const { agree, button, sees } = hands;
+  await client.put('fresh/a', 'old');
+  await tick('fresh/');
+  await button('Export…').click();
+  await sees('Export 1 key');
+  await client.put('fresh/a', 'newer');
+  const saving = page.waitForEvent('download');
+  await agree('1 key exported');
+  assert.is(readFileSync(await (await saving).path(), 'utf8'), lines(['fresh/a'], 'newer'));
+  await tick('fresh/');
+  await button('Copy…').click();
+  await page.getByLabel('Replace fresh/ by').fill('copied/');
+  await client.put('fresh/a', 'newest');
+  await client.put('fresh/uncounted', '');
+  await agree('1 key copied');
+  assert.equal([await stored('copied/a'), await count('copied/')], ['newest', 1]);
+});
+
+visit('a new key outlasts Enter, Back and Escape', async ({ agree, button, dialog, open }) => {
+  await open('locks');
+  await open('keys');
+  await button('New key').click();
+  await page.getByLabel('Name', { exact: true }).fill('typed');
+  await page.keyboard.press('Enter');
+  await page.keyboard.type('by hand');
+  await page.goBack();
+  await page.locator('h1', { hasText: 'Locks' }).waitFor();
+  // Playwright answers the question with No.
+  const asked = page.waitForEvent('dialog').then((question) => question.dismiss());
+  await Promise.all([page.keyboard.press('Escape'), asked]);
+  await dialog.waitFor();
+  assert.equal([await value().inputValue(), await stored('typed')], ['by hand', null]);
+  await agree('Saved in revision');
+  await page.getByRole('heading', { name: 'typed' }).waitFor();
+  assert.is(await stored('typed'), 'by hand');
+});
+
+visit('ticks outlast the writes that move them, and end with their key', async (hands) => {
+  const { button, open, sees } = hands;
+  await Promise.all(names('ticks/', 260).map((key) => client.put(key, '')));
+  await open('keys?key=ticks/1000');
+  await button('Show more').click();
+  for (const key of ['ticks/1199', 'ticks/1200', 'ticks/1250']) await tick(key);
+  await client.put('ticks/0', '');
+  await page.getByLabel('Select ticks/0', { exact: true }).waitFor();
+  await client.delete('ticks/1250');
+  await sees('2 selected');
+  assert.is(await page.locator('.tree :checked').count(), 2);
+  await button('ticks/').click();
+  await hands.lacks('2 selected');
+});
+
+visit('a save that ends late keeps what was typed since', async (hands) => {
+  const { agree, button, dialog, open, sees } = hands;
+  const saveSlowly = async (method: string, opener: string): Promise<() => void> => {
+    const letPass = await holdBack(method);
+    await button(opener).click();
+    await agree('Working…');
+    await page.keyboard.press('Escape');
+    await dialog.waitFor({ state: 'detached' });
+    return letPass;
+  };
+  await open('actions');
+  const [lag, catching] = [page.getByLabel(/^lag-entries/), page.getByLabel(/^catching-up/)];
+  await lag.fill('500');
+  const setPolicy = await saveSlowly('SetPolicy', 'Change the policy…');
+  await lag.fill('600');
+  await catching.fill('9');
+  setPolicy();
+  await sees('The policy is set');
+  await button('Change the policy…').click();
+  await sees('lag-entries changes from 500 to 600');
+  await sees(/catching-up changes from \d+ to 9/);
+  await dialog.locator('[type=submit]').click();
+  await dialog.waitFor({ state: 'detached' });
+  await client.put('late', 'first');
+  await open('keys?key=late');
+  await button('Edit').click();
+  await value().fill('second');
+  const save = await saveSlowly('Txn', 'Review changes');
+  await value().fill('third');
+  save();
+  await page.locator('.history li').nth(1).waitFor();
+  await page.locator('.facts div', { hasText: 'Writes2' }).waitFor();
+  await button('Review changes').click();
+  await dialog.locator('[type=submit]').click();
+  await button('Edit').waitFor();
+  assert.is(await stored('late'), 'third');
+});
+
+visit('Export and Delete name leases and held locks, and a changed key', async (hands) => {
+  const { agree, button, open, sees } = hands;
+  await using _lock = await client.lock('warned');
+  await open('keys?q=lock/warned');
+  await button('Select all').click();
+  for (const job of ['Export…', 'Delete…']) {
+    await button(job).click();
+    await sees('This includes 1 key with a lease. Such keys will not come back');
+    await sees(/^lock\/warned\/\/\S+ holds or waits for a lock/);
+    await button('Cancel').click();
+  }
+  for (const key of names('bulk/', 3)) await client.put(key, '');
+  await open('keys');
+  await tick('bulk/');
+  await button('Delete…').click();
+  await sees('Delete 3 keys');
+  await client.put('bulk/1001', 'changed');
+  await agree('Someone has changed the key bulk/1001');
+  assert.is(await count('bulk/'), 3);
+});
+
+visit('a failed import names its key and line, and has all lines before', async (hands) => {
+  await hands.open('keys?space=znodes');
+  await hands.upload(lines([...names('/imported/', 20), '/imported/z//bad', '/imported/zz']));
+  await hands.agree(/failed at “\/imported\/z\/\/bad” \(line 21\): .* 20 znodes imported/);
+});
+
+visit('Grant offers only what allows something', async ({ button, dialog, open }) => {
+  await changeAuth(client, { kind: 'addRole', role: 'offered' }, 60_000);
+  await open('users');
+  await button('Grant a permission to offered').click();
+  const offered = dialog.getByRole('group', { name: 'Access' }).getByRole('button');
+  for (const [on, name, expected] of [
+    ['groups', 'workers', 'Write'],
+    ['locks', 'backup', 'Read,Read and write'],
+    ['actions', 'metrics', 'Read'],
+  ] as const) {
+    await dialog.getByRole('combobox').selectOption(on);
+    await dialog.getByRole('textbox').fill(name);
+    assert.is(String(await offered.allInnerTexts()), expected);
+  }
+});
+
+visit('text from Windows, with emoji and in Persian is shown and edited as text', async (hands) => {
+  const { agree, button, open, sees } = hands;
+  const [family, persian] = ['👨\u200d👩\u200d👧', 'می\u200cخواهم'];
+  await client.put('windows', `${family}\r\n${persian}`);
+  await open('keys?key=windows');
+  assert.is(await page.locator('.value pre').textContent(), `${family}\n${persian}`);
+  await button('Edit').click();
+  await value().fill(`${await value().inputValue()}\n`);
+  await button('Review changes').click();
+  await sees('+ (a line break at the end)');
+  await agree('Saved in revision');
+  assert.is(await stored('windows'), `${family}\r\n${persian}\r\n`);
+});
+
+visit('a stream shows its seal, and its dead letters with their reasons', async (hands) => {
+  const { button, open, row, sees } = hands;
+  const [stream, stop] = ['mail', new AbortController()];
+  await client.append('to nobody', { stream });
+  const options = { stream, group: 'senders', deliveriesMax: 1, onError: () => {} };
+  const consuming = client.consume({ ...options, signal: stop.signal }, () => {
+    throw new Error('no such address');
+  });
+  await open('streams?stream=mail');
+  const letters = row('senders').getByRole('link', { name: '1', exact: true });
+  await letters.waitFor();
+  stop.abort();
+  await consuming;
+  await client.seal({ stream });
+  await sees('This stream is sealed');
+  assert.equal(await findingsOf(page), []);
+  await letters.click();
+  await button(/to nobody/).click();
+  await sees(/senders gave up record 1 of mail after 1 attempt: .*no such address/);
+});
+
 visit('on a phone, long names leave the buttons on the screen', async ({ open }) => {
   const long = 'long'.repeat(15);
   await client.lock(long, { ttlMillis: 600_000 });

@@ -5,6 +5,8 @@
 
 // time limit: 500 s
 
+import { randomBytes } from 'node:crypto';
+import { statSync } from 'node:fs';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
@@ -75,7 +77,7 @@ test('a removal is predicted by the planner, also just after an election', async
   await sees('server4 takes its vote in the same step. Afterwards the cluster has 3 voters');
   await client.drain('server4');
   await sees('The leader would reject this: 2 of 3 voters would remain');
-  await hands.agree('server1 cannot be removed now: 2 of 3 voters would remain');
+  assert.ok(await button('Remove').isDisabled());
   await button('Cancel').click();
   await open('cluster');
   await sees('leads, and does not count on server4.');
@@ -104,8 +106,12 @@ test('after a restart, old writes have no time, and the load has a gap', async (
   await hands.sees('time unknown');
 });
 
-test('a reload during a backup does not block the next, which needs no majority', async () => {
+test('a reload during a backup does not block the next, of 50 MiB without a majority', async () => {
   const { agree, button, open, sees } = hands;
+  for (let n = 0; n < 100; n++) await client.put(`large/${n}`, randomBytes(512 * 1024));
+  await client.lock('nightly', { ttlMillis: 600_000 });
+  await open('locks');
+  await hands.row('nightly').getByText('holds').waitFor();
   await open('actions');
   await button('Download a backup…').click();
   await agree('Working…');
@@ -118,7 +124,18 @@ test('a reload during a backup does not block the next, which needs no majority'
   await page.getByLabel('Take this server’s copy').check();
   const saving = page.waitForEvent('download');
   await agree('The backup is verified');
-  assert.is(await (await saving).failure(), null);
+  assert.ok(statSync(await (await saving).path()).size > 50 * 1024 * 1024);
+});
+
+test('without a majority, no lock is shown as held, and the banner stays in view', async () => {
+  await hands.open('locks');
+  await hands.row('nightly').getByText('may have lost it').waitFor();
+  await hands.sees('may have ended');
+  await hands.open('timeline');
+  await page.locator('.events li').last().scrollIntoViewIfNeeded();
+  const box = await page.getByText('so its data may be out of date').boundingBox();
+  assert.ok((await page.evaluate<number>('scrollY')) > 100 && box !== null && box.y >= 0);
+  assert.not.match(await page.locator('.events').innerText(), /waits for \d+ of|[{}]|\.\.\s/);
 });
 
 test('when the server hangs, an action ends, and a sign-out clears every window', async () => {

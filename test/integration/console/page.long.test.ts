@@ -18,10 +18,11 @@ import { consoleFiles } from '../../../src/server/console-files.ts';
 import { newSecretText } from '../../../src/transport/network/network-secret.ts';
 import { testWith } from '../../requirements.ts';
 import { soakWith } from '../../soak.ts';
+import { password, withStage } from '../../support/access/stage.ts';
 import { runWith } from '../../support/cli/command-stage.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
 import { AuthClient } from '../../support/etcd/auth-client.ts';
-import { browserProgram, findingsOf, openPage, startBrowser } from './browser.ts';
+import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.ts';
 
 const testWithBrowser = testWith(browserProgram);
 const soak = soakWith(browserProgram);
@@ -102,6 +103,32 @@ testWithBrowser('a group is paused and resumed, and a lock is taken from its pro
   await page.getByText('An operator asked to release the lock').waitFor();
   assert.equal(faults, []);
 });
+
+testWithBrowser('over TLS, a password signs in, and typed input outlasts the next sign-in', () =>
+  withStage({ tls: true, console: 'write' }, async (stage) => {
+    const faults: string[] = [];
+    // The browser lacks the cluster's CA certificate.
+    const options = { ignoreHTTPSErrors: true };
+    const page = await openPage(browser, `https://${stage.address}/#/keys`, faults, options);
+    const { agree, button, sees } = handsOn(page);
+    const signIn = async (typed: string): Promise<void> => {
+      await page.getByLabel('Password').fill(typed);
+      await page.keyboard.press('Enter');
+    };
+    await signIn('guess');
+    await sees('Wrong name or password');
+    await signIn(password);
+    await button('New key').click();
+    await page.getByLabel('Name', { exact: true }).fill('secure');
+    await stage.renewPassword('root');
+    await signIn(password);
+    await agree('Saved in revision');
+    assert.is((await stage.operator.get('secure'))?.version, 1);
+    await button('Sign out').click();
+    await sees('Authentication is on');
+    assert.equal(faults, []);
+  }),
+);
 
 soak('another page can neither read, write, frame nor rebind the console', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });

@@ -120,7 +120,7 @@ test('fields become words with their units, or are left out', () => {
     [
       'snapshot sent',
       { to: 'b', index: 7, bytes: 123_456_789, millis: 12_345 },
-      'A snapshot was sent to b|Its 118MiB took 12s.',
+      'A snapshot was sent to b|Sending 117.7 MiB took 12 s.',
     ],
     ['settings reloaded', { changed: [] }, 'The settings were reloaded|'],
     ['snapshot failed', { to: 3 }, 'A snapshot did not reach another server|'],
