@@ -48,6 +48,7 @@ export type {
   BackupStatus,
   ClusterStatus,
   Consistency,
+  Finding,
   Health,
   HistoryRow,
   MemberStatus,
@@ -62,6 +63,7 @@ export type {
   ServerStatus,
   SnapshotOnItsWay,
   StreamRecord,
+  Verdict,
   WhyReport,
 } from './proto/client/client-messages.ts';
 export type { ClusterMember, MemberEvent } from './proto/client/member-events.ts';

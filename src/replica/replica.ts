@@ -251,7 +251,10 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     this.retention = new RetentionAlarm({ clock, log, machine });
     this.#keepalives = new Keepalives({ clock, requests });
     this.reads = this.#makeReads();
-    this.records = new RecordReader({ machine, core, store: guardedReads(store, log) });
+    const reads = guardedReads(store, log, (index, error) =>
+      this.snapshots.damageMet(index, error),
+    );
+    this.records = new RecordReader({ machine, core, store: reads });
     this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace, rows: opened.state.store });
     this.membership = deps.membership(this, driver, newest.configuration);
     const parts = { clock, core, requests, machine };
@@ -315,6 +318,11 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     for (const part of this.#parts) part.stop?.({ code: 'NO_LEADER', message: halt.reason });
     this.#opened.notes?.change({ halt });
     this.#deps.listener.halted(halt);
+  }
+
+  /** Why this member would take no writes as the leader (`MemberRecord.stoppage`). */
+  get stoppage(): 'limit' | 'stalled' | undefined {
+    return this.quota.isFull ? 'limit' : this.alarm.isStalled ? 'stalled' : undefined;
   }
 
   /** Why this member has halted; null: it has not. */

@@ -106,7 +106,9 @@ export class ZoneCluster {
   untilWhole(): Promise<ClusterStatus> {
     const isWhole = (status: ClusterStatus): boolean =>
       this.survives('zone', status, []) &&
-      status.members.filter(({ role }) => role === 'standby').length === zoneServers - zoneVoters;
+      status.members.filter(({ role, health }) => role === 'standby' && health === 'alive')
+        .length ===
+        zoneServers - zoneVoters;
     return this.lab.until('a voter and a standby in each zone', isWhole, { millis: wholeMillis });
   }
 

@@ -235,17 +235,6 @@ export const membershipMutants: readonly Mutant[] = [
     why: 'a leader that was paused takes all other members for dead',
   },
   {
-    name: 'leaves-too-few',
-    file: 'src/cluster/membership/planner/requests.ts',
-    from: 'if (!force && voters.length >= least && ids.length < least) {',
-    to: 'if (!force && ids.length < 1) {',
-    killer: {
-      file: 'unit/cluster/membership/leaving.test.ts',
-      test: 'fewer voters than the least',
-    },
-    why: 'a removal without force leaves one voter of three, and no failure is tolerated',
-  },
-  {
     name: 'two-voters-become-one',
     file: 'src/cluster/membership/planner/quorums.ts',
     from: ' || (voters === 2 && policy.votersWanted > 1)',
@@ -349,6 +338,14 @@ export const membershipMutants: readonly Mutant[] = [
     to: '',
     killer: { file: 'sim/scenarios/orderly-worlds.long.test.ts', test: 'worse off than crashes' },
     why: 'the old voters exit before the new ones have taken over, and no majority is left',
+  },
+  {
+    name: 'verdict-counts-full-disks',
+    file: 'src/proto/client/fit-members.ts',
+    from: "store: 'full'",
+    to: "store: 'dead'",
+    killer: { file: 'sim/scenarios/verdict.long.test.ts', test: 'two disks are full' },
+    why: 'the verdict says that writes work, although no majority can store them',
   },
   {
     name: 'any-word-lets-back',

@@ -68,12 +68,15 @@ export function statusFor(
   seesNames = replica.auth?.state.tokenKey == null,
 ): ClusterStatus {
   const status = isOnThisHost ? replica.status() : statusForRemote(replica.status());
-  const [before, names] = status.self.alarm?.split(heldBackAlarm) ?? [];
-  if (seesNames || names === undefined) return status;
-  return {
-    ...status,
-    self: { ...status.self, alarm: `${before}${heldBackAlarm}: root sees which` },
-  };
+  const hidden = (line: string) =>
+    line.includes(heldBackAlarm)
+      ? `${line.split(heldBackAlarm)[0]}${heldBackAlarm}: root sees which`
+      : line;
+  if (seesNames) return status;
+  const { self, verdict } = status;
+  const findings = verdict.findings.map((one) => ({ ...one, message: hidden(one.message) }));
+  const alarm = self.alarm && hidden(self.alarm);
+  return { ...status, self: { ...self, alarm }, verdict: { ...verdict, findings } };
 }
 
 /** For health checks: why a linearizable read at this server would fail or wait for long. Null:

@@ -210,9 +210,10 @@ export function isLearner({ listing, member }: ListedMember): boolean {
   return listing.isLearner || isUnready(member);
 }
 
-/** Whether a member has no vote and could not get a vote now: a learner that has not caught up, or
- * a read replica. */
+/** Whether a member has no vote and could not get a vote now: a learner that has not caught up, a
+ * standby that is down, or a read replica. */
 function isUnready(member: ListedMember['member']): boolean {
+  if (member?.role === 'standby') return !isUp(member);
   return member?.role === 'learner' || member?.role === 'replica';
 }
 

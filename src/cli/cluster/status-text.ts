@@ -4,32 +4,26 @@
 
 import { printable } from '../../base/text/one-line.ts';
 import { durationText } from '../../base/text/units.ts';
-import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.ts';
-import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
-import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.ts';
+import type { CertificateExpiry } from '../../proto/client/certificate-expiry.ts';
+import type { ClusterStatus, Finding, MemberStatus } from '../../proto/client/client-messages.ts';
 import { tagsText } from '../../proto/client/tags.ts';
 import { toleranceText } from '../../proto/client/tolerance-text.ts';
 import { counted, cut, folded } from '../text/folded.ts';
 import { table } from '../text/table.ts';
 
-/**
- * A member's clock offset is shown if it is larger than this, milliseconds. The servers also warn
- * about such an offset.
- */
-const clockOffsetShownMillis = 1000;
-
 /** Digits of a cluster id that are shown; --json prints all. */
 const idDigits = 12;
 
-/** The number of servers in the smallest cluster that survives a failure. */
-const serversWanted = 3;
+/** The label of a finding, by its kind or else by its severity. */
+const kindLabels: Readonly<Record<string, string>> = { open: 'OPEN', clock: 'clocks' };
+const severityLabels = { outage: 'ALARM', alarm: 'ALARM', warning: 'WARNING', note: 'note' };
 
 /** The text of `status`. Whether the cluster is healthy comes first. */
 export async function statusText(status: ClusterStatus): Promise<string> {
-  const { leader, self } = status;
+  const { leader, self, verdict } = status;
   const clusterId = status.clusterId?.slice(0, idDigits) ?? 'not in a cluster yet';
   const rows: [string, string][] = [
-    ['health', verdict(status)],
+    ['health', printable(verdict.summary)],
     ['cluster', `${printable(status.cluster)}, ${clusterId}`],
     ['leader', leader ? `${printable(leader.name)}, term ${status.term}` : noLeader(self)],
     ['members', countsOf(status)],
@@ -43,20 +37,9 @@ export async function statusText(status: ClusterStatus): Promise<string> {
   if (status.backup !== undefined) rows.push(['backups', backupText(status.backup)]);
   const waitsFor = status.machine?.waitsFor ?? null;
   if (waitsFor !== null) rows.push(['upgrade', printable(waitsFor)]);
-  for (const other of status.otherClusters) {
-    rows.push(['WARNING', printable(secondClusterWarning(other))]);
-  }
-  if (status.differingSettings) rows.push(['WARNING', printable(status.differingSettings)]);
-  if (status.waitingForSpace) rows.push(['WARNING', printable(status.waitingForSpace)]);
-  if (status.missingLinks) rows.push(['WARNING', printable(status.missingLinks)]);
   if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
   if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
-  if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);
-  if (self.alarm !== null) rows.push(['ALARM', printable(self.alarm)]);
-  const failure = backupAlarm(status.backup);
-  if (failure !== null) rows.push(['ALARM', printable(failure)]);
-  const clocks = status.members.filter(({ clockOffsetMillis }) => isOff(clockOffsetMillis));
-  if (clocks.length > 0) rows.push(['clocks', clocks.map(clockText).join('; ')]);
+  rows.push(...verdict.findings.map(findingRow));
   const lines = rows.map(([label, text]) => folded(label, text));
   if (status.members.length > 0) {
     const members = (await membersText(status, true)).split('\n');
@@ -65,57 +48,12 @@ export async function statusText(status: ClusterStatus): Promise<string> {
   return lines.join('\n');
 }
 
+function findingRow({ kind, severity, message }: Finding): [string, string] {
+  return [kindLabels[kind] ?? severityLabels[severity], printable(message)];
+}
+
 function expiryText({ of, validUntil }: CertificateExpiry): string {
-  const left = validUntil - Date.now();
-  const warning = left < 0 ? ' (EXPIRED)' : left < expirySoonMillis ? ' (RENEW IT)' : '';
-  return `${of} certificate ${new Date(validUntil).toISOString().slice(0, 10)}${warning}`;
-}
-
-/**
- * The `health` line of `status`: whether everything works, and if not, whether writes still work
- * and what is wrong.
- */
-function verdict(status: ClusterStatus): string {
-  const { leader, members, self, faultTolerance, otherClusters } = status;
-  if (members.length === 0) return 'starting: this server is not in a cluster yet';
-  if (leader === null) return 'unavailable, writes fail: this server knows no leader';
-  const errors = members.flatMap(errorOf).join(', ');
-  if (!canStore(status)) return `unavailable, writes fail: ${errors}`;
-  // With an alarm, the text does not say that writes work: some alarms stop writes, such as that of
-  // a full quota. The ALARM line has the details.
-  if (self.alarm !== null) {
-    return `degraded: ${errors || `${printable(self.name)} needs attention (ALARM)`}`;
-  }
-  if (errors !== '') return `degraded, writes work: ${errors}`;
-  if (status.waitingForSpace) return 'degraded, writes work: a server waits for disk space';
-  if (backupAlarm(status.backup) !== null) return 'degraded, writes work: backups fail (ALARM)';
-  const healthy = `healthy, tolerates ${failures(faultTolerance)}`;
-  if (otherClusters.length > 0) return `${healthy}, but another cluster has this name`;
-  return members.length < serversWanted
-    ? `${healthy}: ${serversWanted} servers tolerate one`
-    : healthy;
-}
-
-/** Whether the leader and a majority of the voters run, and can write to their disks. */
-function canStore({ leader, members }: ClusterStatus): boolean {
-  const voters = members.filter(({ role }) => role === 'voter');
-  const failed = voters.filter(({ health, disk }) => {
-    const isGone = health === 'dead' || health === 'left';
-    return isGone || (health !== 'unknown' && (disk === 'full' || disk === 'failed'));
-  });
-  const hasLeaderFailed = failed.some(({ memberId }) => memberId === leader?.memberId);
-  return !hasLeaderFailed && 2 * failed.length < voters.length;
-}
-
-function errorOf(member: MemberStatus): readonly string[] {
-  const { name, health } = member;
-  const disk = diskTrouble(member).slice(2);
-  if (member.drained) return [`${printable(name)} is drained`];
-  if (member.problem === 'crashing') return [`${printable(name)} keeps crashing`];
-  if (health === 'left') return [`${printable(name)} is stopped`];
-  if (health === 'dead' || health === 'suspect') return [`${printable(name)} does not answer`];
-  if (member.problem === 'behind') return [`${printable(name)} does not keep up`];
-  return disk === '' ? [] : [`${printable(name)} has a ${disk.split(' ').reverse().join(' ')}`];
+  return `${of} certificate ${new Date(validUntil).toISOString().slice(0, 10)}`;
 }
 
 /** The text of `members`. @param isBrief only the columns that `status` shows */
@@ -152,7 +90,7 @@ const allColumns: readonly Column[] = [
     cell: ({ role, memberId }, { leader }) =>
       leader?.memberId === memberId ? `${role}, leader` : role,
   },
-  { head: 'HEALTH', cell: healthOf },
+  { head: 'HEALTH', cell: (member) => healthText(member, member.silentMillis) },
   { head: 'ZONE', cell: ({ zone }) => printable(zone ?? '') || '-' },
   {
     head: 'HOST',
@@ -174,12 +112,19 @@ const allColumns: readonly Column[] = [
   { head: 'TAGS', isDetail: true, cell: ({ tags }) => printable(tagsText(tags)) || '-' },
 ];
 
-/** The health, for how long the member has been silent, and any other trouble. */
-function healthOf(member: MemberStatus): string {
-  const { health, silentMillis } = member;
-  const silence =
-    silentMillis === null || silentMillis === 0 ? '' : `, ${durationText(silentMillis)}`;
-  return `${health}${silence}${troubles(member)}`;
+/** A member's health and all that it reports beside it, such as `alive, disk full, drained`.
+ * @param silentMillis for how long the member has been silent, if that is to be shown */
+export function healthText(member: MemberStatus, silentMillis: number | null = null): string {
+  const { health, disk, problem, drained } = member;
+  const isThere = health === 'alive' || health === 'suspect';
+  const words = [
+    health === 'left' ? 'stopped' : health,
+    silentMillis && durationText(silentMillis),
+    isThere && (disk ?? 'well') !== 'well' && `disk ${disk}`,
+    problem !== 'full' && problem,
+    drained && 'drained',
+  ];
+  return words.filter(Boolean).join(', ');
 }
 
 /**
@@ -188,29 +133,6 @@ function healthOf(member: MemberStatus): string {
 function onDisk({ matchIndex, snapshot }: MemberStatus): string {
   const log = String(matchIndex ?? '-');
   return snapshot === null ? log : `${log}, snapshot ${snapshot.percent} %`;
-}
-
-/** A member's problems besides its health, each after a comma, such as `, drained`; empty: none. */
-export function troubles(member: MemberStatus): string {
-  const { problem, drained } = member;
-  const more = [problem === 'full' ? null : problem, drained ? 'drained' : null];
-  return diskTrouble(member) + more.map((text) => (text === null ? '' : `, ${text}`)).join('');
-}
-
-/** The problem of a running member's disk, such as `, disk full`; empty if there is none. */
-function diskTrouble({ health, disk }: MemberStatus): string {
-  const isThere = health === 'alive' || health === 'suspect';
-  return isThere && disk !== null && disk !== 'well' ? `, disk ${disk}` : '';
-}
-
-function isOff(clockOffsetMillis: number | null): boolean {
-  return clockOffsetMillis !== null && Math.abs(clockOffsetMillis) > clockOffsetShownMillis;
-}
-
-function clockText({ name, clockOffsetMillis }: MemberStatus): string {
-  const seconds = Math.round((clockOffsetMillis ?? 0) / 1000);
-  const far = durationText(Math.abs(seconds) * 1000);
-  return `${printable(name)} is ${far} ${seconds > 0 ? 'ahead' : 'behind'}`;
 }
 
 function noLeader({ leaderless }: ClusterStatus['self']): string {

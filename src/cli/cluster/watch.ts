@@ -14,7 +14,7 @@ import type { ClusterStatus, MemberStatus } from '../../proto/client/client-mess
 import { tagsText } from '../../proto/client/tags.ts';
 import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/context.ts';
 import { describeError } from '../common/error-text.ts';
-import { failures, membersText, statusText, troubles } from './status-text.ts';
+import { failures, healthText, membersText, statusText } from './status-text.ts';
 
 /** What a command with `--watch` polls, and what it shows of each answer. */
 export interface Watched<State = ClusterStatus> {
@@ -134,16 +134,17 @@ function goneLine({ name, memberId }: MemberStatus): string {
  * entry.
  */
 function memberLine(member: MemberStatus, status: ClusterStatus): string {
-  const { name, memberId, role, health, zone, addresses } = member;
+  const { name, memberId, role, zone, addresses } = member;
   const leads = status.leader?.memberId === memberId ? ', leader' : '';
   const where = addresses.length === 0 ? '' : `, at ${addresses.join(' ')}`;
   const stands = zone === null ? '' : `, zone ${zone}`;
-  const how = `${health}${troubles(member)}${stands}`;
+  const how = `${healthText(member)}${stands}`;
   const tags = tagsText(member.tags).replace(/^./, ', tags $&');
   return printable(`${name} (member ${memberId}): ${role}${leads}, ${how}${where}${tags}`);
 }
 
-function statusLine({ leader, term, members, faultTolerance, joint, self }: ClusterStatus): string {
+function statusLine(status: ClusterStatus): string {
+  const { leader, term, members, faultTolerance, joint, verdict } = status;
   const voters = members.filter(({ role }) => role === 'voter');
   const alive = voters.filter(({ health }) => health === 'alive').length;
   const others = members.length - voters.length;
@@ -155,6 +156,6 @@ function statusLine({ leader, term, members, faultTolerance, joint, self }: Clus
     `tolerates ${failures(faultTolerance)}`,
   ];
   if (joint) parts.push('a change of voters is in progress');
-  if (leader === null && members.length === 0) parts.push(`${self.name} is ${self.role}`);
-  return printable(parts.join(', '));
+  const fault = verdict.level === 'healthy' ? '' : `; ${verdict.summary}`;
+  return printable(parts.join(', ') + fault);
 }

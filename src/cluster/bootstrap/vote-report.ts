@@ -89,11 +89,10 @@ export class VoteReport {
     const peers = voters.flatMap(({ addresses }) => addresses.slice(0, 1));
     const fields = { voters: voters.length, faultTolerance, toAddServer: `PEERS=${peers}` };
     const failures = faultTolerance === 1 ? '1 failure' : `${faultTolerance} failures`;
-    const isReplica = members.some(
-      (one) => one.memberId === self.memberId && one.role === 'replica',
-    );
-    const without = isReplica ? 'this server is a read replica' : 'this server does not vote yet';
-    const vote = votes ? 'this server votes' : without;
+    const own = members.find(({ memberId }) => memberId === self.memberId);
+    const isReplica = own?.role === 'replica';
+    const why = isReplica ? 'is a read replica' : own?.drained ? 'is drained' : 'does not vote yet';
+    const vote = votes ? 'this server votes' : `this server ${why}`;
     this.#deps.log.info(fields, `${vote}; the cluster now tolerates ${failures}`);
     this.#checkAt = votes || isReplica ? Number.POSITIVE_INFINITY : 0;
     this.#wasStandby = false;
@@ -103,7 +102,7 @@ export class VoteReport {
   #logStandby(votersWanted: number): void {
     const { clock, log, status } = this.#deps;
     const { members, self } = status();
-    const standbys = members.filter(({ role }) => role === 'standby');
+    const standbys = members.filter(({ role, health }) => role === 'standby' && health === 'alive');
     const wasStandby = this.#wasStandby;
     this.#wasStandby = standbys.some(({ memberId }) => memberId === self.memberId);
     this.#checkAt = clock.monotonicMillis() + standbyCheckMillis;

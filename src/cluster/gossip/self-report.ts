@@ -53,8 +53,11 @@ export interface SelfReportDeps {
 }
 
 /** The parts of a replica that `SelfReport` reads. */
-type Reported = Pick<Replica, 'writeTimes' | 'durableTerm'> & {
-  readonly membership: Pick<MembershipRunner, 'isLeading' | 'unhealthy' | 'standbys'>;
+type Reported = Pick<Replica, 'writeTimes' | 'durableTerm' | 'stoppage'> & {
+  readonly membership: Pick<
+    MembershipRunner,
+    'isLeading' | 'unhealthy' | 'standbys' | 'hasLearners'
+  >;
   readonly roundTrips: Pick<Replica['roundTrips'], 'links'>;
   readonly alarm: Pick<Replica['alarm'], 'line'>;
   readonly fullMembers: Pick<Replica['fullMembers'], 'sample'>;
@@ -109,10 +112,12 @@ export class SelfReport {
     // A link counts as missing only at the second sample, because a new voter is still dialling.
     this.#unlinked = unlinked.filter((id) => this.#lacked.includes(id)).slice(0, unlinkedMax);
     this.#lacked = unlinked;
-    this.#sampleRoundTrip(majorityMillis, replica.membership.isLeading);
+    const { isLeading, hasLearners } = replica.membership;
+    this.#sampleRoundTrip(majorityMillis, isLeading);
     const ids = replica.membership.standbys().slice(0, standbysMax);
     gossip.updateRecord({
-      standbys: ids.length === 0 ? null : { term: replica.durableTerm, ids },
+      standbys: isLeading && hasLearners ? { term: replica.durableTerm, ids } : null,
+      stoppage: isLeading ? replica.stoppage : undefined,
       unhealthy: replica.membership.unhealthy(),
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,

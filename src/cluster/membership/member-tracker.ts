@@ -11,8 +11,10 @@
 import type { Log } from '../../base/log.ts';
 import type { CoreStatus } from '../../raft/core.ts';
 import type { Index, MemberId } from '../../raft/types.ts';
+import type { MemberRecord } from '../../transport/messages/member-record.ts';
 import { RecentEvents } from '../gossip/recent-events.ts';
 import {
+  goneWord,
   isDead,
   isLagging,
   isUp,
@@ -41,7 +43,7 @@ export interface HealthSource {
   /** Whether this server runs on time and reaches others. If not, it declares no member dead. */
   localHealthGood(): boolean;
   /** What a member, or this server, reports about itself; null: nothing was received. */
-  record(peerId: string): MemberReport | null;
+  record(peerId: string): (MemberReport & Partial<Pick<MemberRecord, 'standbys'>>) | null;
   /** How long ago each of the last crashes of a member was noticed, milliseconds. */
   crashesAgoMillis(peerId: string): readonly number[];
 }
@@ -245,8 +247,9 @@ export class HealthReporter {
     for (const { id } of configuration.members) {
       if (isDead(input, id) && !this.#dead.has(id)) {
         this.#dead.add(id);
-        const evidence = symptomsOf(input, id);
-        this.#log.warn({ member: nameOf(configuration, id), evidence }, 'member declared dead');
+        const fields = { member: nameOf(configuration, id), evidence: symptomsOf(input, id) };
+        if (goneWord(input, id) === 'dead') this.#log.warn(fields, 'member declared dead');
+        else this.#log.warn(fields, 'a stopped member has not come back');
       } else if (this.#dead.has(id) && isUp(input, id)) {
         this.#dead.delete(id);
         this.#log.info({ member: nameOf(configuration, id) }, 'member is alive again');

@@ -32,7 +32,13 @@ import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-
 import { explainPlan, explainRemovals } from './planner/explain.ts';
 import { hasRoomToJoin } from './planner/joining.ts';
 import { handOver, lastingObstacleOf, successorOf } from './planner/leadership.ts';
-import { isDrained, isReady, nameStatus, problemOf } from './planner/member-health.ts';
+import {
+  isDrained,
+  isReady,
+  nameStatus,
+  problemOf,
+  staysStandby,
+} from './planner/member-health.ts';
 import {
   namesOf,
   type Plan,
@@ -107,6 +113,8 @@ export class MembershipRunner implements MembershipChanges {
   #movedAt = 0;
   readonly #transfer: LeaderTransfer;
   #lastRule = '';
+  /** The voters and standbys at the last call of `standbys`, which comes every second. */
+  #proven: readonly MemberId[] = [];
 
   constructor(self: MemberId, configuration: Configuration, deps: MembershipDeps) {
     this.#self = self;
@@ -231,12 +239,28 @@ export class MembershipRunner implements MembershipChanges {
     return all.slice(0, standbysMax);
   }
 
-  /** Learners that have caught up and could be voters, by the leader's view. Empty on other
-   * servers. */
+  /** The learners that stand by. The leader decides, and the others take its word from gossip.
+   * Each server keeps the last answer, so that an election changes no role. */
   standbys(): readonly MemberId[] {
-    if (!this.#leading) return [];
-    const input = this.#input(this.#deps.core.status());
-    return input.configuration.learners.filter((id) => isReady(input, id));
+    const status = this.#deps.core.status();
+    const { voters, votersOutgoing, learners, members } = status.configuration;
+    let ids = learners.filter((id) => this.#proven.includes(id));
+    if (this.#leading) {
+      const input = this.#input(status);
+      const leadingForMillis = this.#deps.clock.monotonicMillis() - this.#leadingSince;
+      const stays = (id: MemberId) => ids.includes(id) && staysStandby(input, id, leadingForMillis);
+      ids = learners.filter((id) => isReady(input, id) || stays(id));
+    } else {
+      const leader = members.find(({ id }) => id === status.leader);
+      const reported = this.#deps.gossip.record(leader?.peerId ?? '')?.standbys;
+      if (reported?.term === status.term) ids = [...reported.ids];
+    }
+    this.#proven = [...voters, ...votersOutgoing, ...ids];
+    return ids;
+  }
+
+  get hasLearners(): boolean {
+    return this.#configuration.learners.length > 0;
   }
 
   get isLeading(): boolean {
@@ -273,7 +297,9 @@ export class MembershipRunner implements MembershipChanges {
     const member = 'code' in found ? undefined : found.at(-1);
     if (member !== undefined) {
       const removes = (one: MemberRequest) => one.kind === 'removal' && one.member === member.id;
-      return explainMember(input, member.id, [...this.#requests].some(removes));
+      const report = explainMember(input, member.id, [...this.#requests].some(removes));
+      const standsBy = report.state === 'learner' && this.standbys().includes(member.id);
+      return standsBy ? { ...report, state: 'standby' } : report;
     }
     const report = unknownMember(named, input);
     if (this.#joins.some(({ joiningServer }) => joiningServer.name === named)) {

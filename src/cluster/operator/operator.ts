@@ -9,7 +9,7 @@
 
 import type { ErrorInfo } from '../../base/errors.ts';
 import { durationText } from '../../base/text/units.ts';
-import type { ClusterStatus, HistoryRow } from '../../proto/client/client-messages.ts';
+import type { HistoryRow, ObservedStatus } from '../../proto/client/client-messages.ts';
 import { membersMeantBy } from '../../proto/client/member-reference.ts';
 import {
   type OperatorMethod,
@@ -34,7 +34,7 @@ export interface OperatorDeps {
   readonly control: Control;
   readonly replica: () => Replica | null;
   readonly policy: ActivePolicy;
-  readonly status: () => ClusterStatus;
+  readonly status: () => ObservedStatus;
 }
 
 /** Handles the operators' requests of one server. */
@@ -183,7 +183,7 @@ function historyOf({ machine }: Replica): readonly HistoryRow[] {
   });
 }
 
-function waitOf(status: ClusterStatus): string {
+function waitOf(status: ObservedStatus): string {
   return status.self.waitingFor ?? 'an election to end';
 }
 

@@ -15,6 +15,7 @@ import type { Log } from '../../base/log.ts';
 import type { Rng } from '../../base/rng.ts';
 import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.ts';
 import type { Tags } from '../../proto/client/tags.ts';
+import { verdictOf } from '../../proto/client/verdict.ts';
 import type { Configuration, Index, Membership } from '../../raft/types.ts';
 import { noMember } from '../../raft/types.ts';
 import type { Outcome, ReplicaApi } from '../../replica/api.ts';
@@ -71,7 +72,7 @@ import { Messenger } from '../messages/messenger.ts';
 import { Control, type ControlDeps } from '../operator/control.ts';
 import { Operator } from '../operator/operator.ts';
 import { replicaApi } from './replica-api.ts';
-import { backupStatus, clusterStatus } from './status.ts';
+import { backupStatus, clusterStatus, ownFindings } from './status.ts';
 
 /** Settings of a node. */
 export interface ClusterNodeOptions extends Omit<ClusterFormationOptions, 'seeds'> {
@@ -649,11 +650,14 @@ export class ClusterNode {
       isStopped: this.#isStopped,
     });
     const { run: id } = this.#options;
-    const backup = backupStatus(status, this.#gossip, this.#deps.clock.wallMillis());
+    const wallMillis = this.#deps.clock.wallMillis();
+    const backup = backupStatus(status, this.#gossip, wallMillis);
     const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
     const waitingFor = status.self.waitingFor && this.#withSeedProblems(status.self.waitingFor);
     const self = { ...status.self, waitingFor, ...run, ...this.#deps.security?.() };
-    return { ...status, ...(backup && { backup }), self };
+    const observed = { ...status, ...(backup && { backup }), self };
+    const own = this.#replica === null ? [] : ownFindings(this.#replica, observed, this.#gossip);
+    return { ...observed, verdict: verdictOf(observed, own, wallMillis) };
   }
 
   /** Appends the problems of seed sources, such as DNS, that the line `waitingFor` does not name

@@ -5,7 +5,16 @@
  */
 
 import { futureBackupMillisMax } from '../../base/limits.ts';
-import type { ClusterStatus, Health, MemberStatus } from '../../proto/client/client-messages.ts';
+import type {
+  ClusterStatus,
+  Finding,
+  Health,
+  MemberStatus,
+  ObservedStatus,
+} from '../../proto/client/client-messages.ts';
+import { heldBackAlarm } from '../../proto/client/cluster-advice.ts';
+import { isAble } from '../../proto/client/fit-members.ts';
+import { advised, findingOf } from '../../proto/client/verdict.ts';
 import { isVoter } from '../../raft/configuration/quorum.ts';
 import type { CoreStatus } from '../../raft/core.ts';
 import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
@@ -45,7 +54,7 @@ export interface StatusSources {
 }
 
 /** The status as this server sees it. */
-export function clusterStatus(sources: StatusSources): ClusterStatus {
+export function clusterStatus(sources: StatusSources): ObservedStatus {
   const { replica, error } = sources;
   const seen = replica === null ? statusWithoutCluster(sources) : statusOfMember(replica, sources);
   const status = withSpaceWaiters(seen, sources.peers);
@@ -57,7 +66,7 @@ export function clusterStatus(sources: StatusSources): ClusterStatus {
 
 /** Adds the servers that wait for disk space. An evicted server is no member meanwhile, so only
  * its handshakes tell of it. */
-function withSpaceWaiters(status: ClusterStatus, peers: Peers): ClusterStatus {
+function withSpaceWaiters(status: ObservedStatus, peers: Peers): ObservedStatus {
   const waiting = [peers.self, ...peers.recentHandshakes()].filter((one) => one.waitsForSpace);
   if (waiting.length === 0) return status;
   const names = [...new Set(waiting.map(({ name }) => name))].sort().join(', ');
@@ -68,7 +77,7 @@ function withSpaceWaiters(status: ClusterStatus, peers: Peers): ClusterStatus {
 
 /** The status of a server that has stopped or halted. The core and gossip still have what they
  * knew last, which is not true any more. */
-function afterStop(last: ClusterStatus, alarm: string | null): ClusterStatus {
+function afterStop(last: ObservedStatus, alarm: string | null): ObservedStatus {
   const members = last.members.map((member): MemberStatus => {
     return { ...member, health: member.peerId === last.self.peerId ? 'left' : 'unknown' };
   });
@@ -84,7 +93,7 @@ function afterStop(last: ClusterStatus, alarm: string | null): ClusterStatus {
   return { ...last, ...tolerance, leader: null, members, self };
 }
 
-function statusOfMember(own: ClusterReplica, sources: StatusSources): ClusterStatus {
+function statusOfMember(own: ClusterReplica, sources: StatusSources): ObservedStatus {
   const { self, ...common } = statusWithoutCluster(sources);
   const core = own.core.status();
   const { configuration } = core;
@@ -129,6 +138,41 @@ function alarmOf({ alarm, states, snapshots, quota, retention }: ClusterReplica)
   return alarm.line ?? states.line ?? snapshots.scrub.line ?? snapshots.receiver.line ?? ofData;
 }
 
+/** What a running member has found itself, for the verdict: what stops writes although there is a
+ * leader with a majority, and all of its alarms. */
+export function ownFindings(
+  own: ClusterReplica,
+  { leader, members, self }: ObservedStatus,
+  gossip: RecordSource,
+): readonly Finding[] {
+  const { alarm, states, snapshots, quota, retention, machine } = own;
+  const alarms = [
+    ['full', `${self.name} has a full disk`, alarm.line],
+    ['states', 'the members have different states', states.line],
+    ['damaged', `${self.name} has damaged files`, snapshots.scrub.line],
+    ['snapshot', `${self.name} has no space to catch up`, snapshots.receiver.line],
+    ['quota', `the data ${quota.isFull ? 'has reached' : 'is near'} its limit`, quota.line],
+    ['retention', heldBackAlarm, retention.line],
+  ] as const;
+  const leading = members.find(({ memberId }) => memberId === leader?.memberId);
+  // Each server has limits of its own, but only those of the leader reject writes.
+  const stoppage =
+    self.role === 'leader' ? own.stoppage : gossip.record(leading?.peerId ?? '')?.stoppage;
+  const outages = [stoppage ?? [], machine.alarms.length > 0 ? ('raised' as const) : []].flat();
+  return [
+    ...outages.map((kind) => findingOf(kind, 'outage', outageTexts[kind])),
+    ...alarms.flatMap(([kind, summary, line]) =>
+      line === null ? [] : findingOf(kind, 'alarm', [summary, line], [self.name]),
+    ),
+  ];
+}
+
+const outageTexts = {
+  limit: advised('the data has reached its limit', 'the leader accepts only writes that free some'),
+  stalled: advised('the leader commits nothing', 'check the disks and the network of the voters'),
+  raised: advised('an operator has raised an alarm', 'clear it with "etcdctl alarm disarm"'),
+} as const;
+
 function scrubOf({ snapshots }: ClusterReplica): ClusterStatus['self']['scrub'] {
   const { status } = snapshots.scrub;
   if (status === null) return null;
@@ -138,7 +182,7 @@ function scrubOf({ snapshots }: ClusterReplica): ClusterStatus['self']['scrub'] 
 }
 
 /** The status of a server that is in no cluster yet. */
-function statusWithoutCluster(sources: StatusSources): ClusterStatus {
+function statusWithoutCluster(sources: StatusSources): ObservedStatus {
   const { clusterName, version, name } = sources.peers.self;
   return {
     cluster: clusterName,
@@ -246,9 +290,8 @@ function tolerances(
 ): Pick<ClusterStatus, 'faultTolerance' | 'hostTolerance' | 'zoneTolerance'> {
   const working = members.flatMap(({ memberId: id, peerId, zone, host, ...member }) => {
     const { phase = 'running', unlinked = [] } = gossip.record(peerId) ?? {};
-    const isWell = member.health === 'alive' && member.problem === null && member.disk !== 'full';
-    const stays = !member.drained && phase === 'running';
-    return isWell && stays ? { id, zone, host: host ?? peerId, unlinked } : [];
+    const counts = isAble(member, 'vote') && phase === 'running';
+    return counts ? { id, zone, host: host ?? peerId, unlinked } : [];
   });
   const all = [configuration.voters, votersOutgoing]
     .filter((set) => set.length > 0)
@@ -292,19 +335,16 @@ interface Verdicts extends Pick<MemberRecord, 'unhealthy'> {
 }
 
 /** The standbys and the unhealthy members, as the leader sees them. Other servers take both from
- * the leader's gossip record. Without a leader there are no standbys. */
+ * the leader's gossip record. */
 function verdictsOf(
   { membership }: ClusterReplica,
-  { role, leader, term, configuration }: CoreStatus,
+  { role, leader, configuration }: CoreStatus,
   gossip: RecordSource,
 ): Verdicts {
-  if (role === 'leader') {
-    return { standbys: membership.standbys(), unhealthy: membership.unhealthy() };
-  }
   const leading = configuration.members.find(({ id }) => id === leader);
-  const record = leading === undefined ? null : gossip.record(leading.peerId);
-  const standbys = record?.standbys?.term === term ? record.standbys.ids : [];
-  return { standbys, unhealthy: record?.unhealthy ?? [] };
+  const reported = gossip.record(leading?.peerId ?? '')?.unhealthy ?? [];
+  const unhealthy = role === 'leader' ? membership.unhealthy() : reported;
+  return { standbys: membership.standbys(), unhealthy };
 }
 
 /** A member's role for the status. A learner that has caught up is shown as a standby. */
@@ -319,15 +359,16 @@ function roleOf(
   return standbys.includes(id) ? 'standby' : 'learner';
 }
 
-/** A member's health for the status. On the leader, recent Raft contact (`active`) means alive.
- * Otherwise gossip decides, or, if gossip knows nothing, the silence of the member's link. */
+/** A member's health for the status. On the leader, recent Raft contact (`active`) means alive,
+ * unless the member has said that it stops. Otherwise gossip decides, or, if gossip knows nothing,
+ * the silence of the member's link. */
 function healthOf(
   { gossip, peers }: StatusSources,
   peerId: string,
   active: boolean | undefined,
 ): Health {
-  if (active === true) return 'alive';
   const { update } = gossip.health(peerId);
+  if (active === true && update !== 'left') return 'alive';
   if (update === 'dead' || update === 'left') return update;
   const silentMillis = peers.silentForMillis(peerId);
   const isCutOff = silentMillis >= deadAfterMillis && silentMillis !== Number.POSITIVE_INFINITY;

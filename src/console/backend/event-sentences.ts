@@ -24,6 +24,7 @@ export const rewordings: Readonly<Record<string, string>> = {
   'a member was declared dead': '{server} has failed. It did not refute the suspicion of {by}.',
   'a suspected member is alive': '{server} answers again.',
   'member declared dead': 'The leader counts {member} as dead. {evidence}.',
+  'a stopped member has not come back': '{member} was stopped, and has not come back.',
   'member is unhealthy': '{member} is unhealthy. {evidence}.',
   'member is healthy again': '{member} is healthy again.',
   'failure detection paused': 'The leader has paused the detection of failures.',

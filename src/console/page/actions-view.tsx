@@ -5,13 +5,8 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { sizeText } from '../../base/text/units.ts';
-import {
-  type ClusterStatus,
-  healthOf,
-  isWorking,
-  type MemberStatus,
-  roleOf,
-} from './cluster-picture.tsx';
+import { isAble } from '../../proto/client/fit-members.ts';
+import { type ClusterStatus, healthOf, type MemberStatus, roleOf } from './cluster-picture.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import { Answer, Badge, Card, download, Headline, Opens, ReadOnlyNote, Table } from './parts.tsx';
 import { PolicyForm } from './policy-form.tsx';
@@ -76,7 +71,7 @@ function Member({ member, status }: MemberProps): VNode {
       </td>
       <td>
         <div class="buttons">
-          {role === 'voter' && isWorking(member) && (
+          {role === 'voter' && isAble(member, 'serve') && (
             <Opens aria-label={`Make leader: ${name}`} dialog={transfer}>
               Make leader…
             </Opens>

@@ -4,6 +4,7 @@
  */
 
 import type { VNode } from 'preact';
+import { isAble, troubleOf } from '../../proto/client/fit-members.ts';
 import type { Tone } from './parts.tsx';
 import type { Overview } from './server.ts';
 
@@ -27,19 +28,20 @@ interface Point {
   readonly y: number;
 }
 
-const tones: Readonly<Record<string, Tone>> = { alive: 'good', suspect: 'warn', dead: 'bad' };
+/** The troubles that are not shown as warnings. */
+const tones: Readonly<Record<string, Tone>> = {
+  alive: 'good',
+  dead: 'bad',
+  ...{ stopped: 'plain', drained: 'plain', unknown: 'plain' },
+};
 
 /** A member's health, as the properties of a `Badge`. */
 export function healthOf(member: MemberStatus): { tone: Tone; children: string } {
-  const { health, problem, drained } = member;
-  if (health === 'alive' && problem !== null) return { tone: 'warn', children: 'unhealthy' };
-  if (health === 'alive' && drained) return { tone: 'plain', children: 'drained' };
-  return { tone: tones[health] ?? 'plain', children: health === 'left' ? 'stopped' : health };
-}
-
-/** Whether a member is alive, healthy and not drained. */
-export function isWorking(member: MemberStatus): boolean {
-  return healthOf(member).tone === 'good';
+  const word = troubleOf(member) ?? 'alive';
+  return {
+    tone: tones[word] ?? 'warn',
+    children: word === 'full' || word === 'slow' ? `disk ${word}` : word,
+  };
 }
 
 /** A member's role as shown: `leader`, or else its role in the configuration. */
@@ -54,7 +56,10 @@ function groupsOf(members: readonly MemberStatus[]): readonly Group[] {
   for (const member of members) {
     const key = member.role === 'replica' && members.length > namedMax ? member.zone : member;
     const group = groups.get(key);
-    groups.set(key, group && isWorking(member) ? [...group, member] : [member, ...(group ?? [])]);
+    groups.set(
+      key,
+      group && isAble(member, 'serve') ? [...group, member] : [member, ...(group ?? [])],
+    );
   }
   return [...groups.values()].sort(([a], [b]) => (a.zone ?? '').localeCompare(b.zone ?? ''));
 }
@@ -194,7 +199,9 @@ function Server({ group, status, at, radius, isNamed }: ServerProps) {
   const [[member], [name, state]] = [group, labelsOf(group)];
   const role = roleOf(member, status);
   const health = healthOf(member);
-  const sign = (isWorking(member) && signs[role]) || signs[health.children] || signs['suspect'];
+  const isWell = health.tone === 'good';
+  const plainSign = signs[member.health === 'alive' ? 'unhealthy' : 'suspect'];
+  const sign = (isWell && signs[role]) || signs[health.children] || plainSign;
   // A label is on the outer side of its server, where no line passes.
   const isBeside = Math.abs(at.x) > 100;
   const x = isBeside ? Math.sign(at.x) * (radius + 12) : 0;
@@ -211,7 +218,7 @@ function Server({ group, status, at, radius, isNamed }: ServerProps) {
         <text x={x} y={y} text-anchor={isBeside ? (x > 0 ? 'start' : 'end') : 'middle'}>
           {shortened(name, 13)}
           <tspan x={x} dy="1.25em">
-            {isWorking(member) && group.length === 1 ? role : state}
+            {isWell && group.length === 1 ? role : state}
           </tspan>
         </text>
       )}

@@ -4,14 +4,12 @@
 
 import type { VNode } from 'preact';
 import { sizeText } from '../../base/text/units.ts';
-import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.ts';
 import { tagsText } from '../../proto/client/tags.ts';
 import { toleranceText } from '../../proto/client/tolerance-text.ts';
 import {
   ClusterPicture,
   type ClusterStatus,
   healthOf,
-  isWorking,
   type MemberStatus,
   roleOf,
 } from './cluster-picture.tsx';
@@ -37,81 +35,44 @@ const heads = [
   'Address',
 ];
 
-/** A phrase for each reason why the leader does not count on a member. */
-const problems: Readonly<Record<string, string>> = {
-  full: 'has a full disk',
-  behind: 'does not keep up',
-  crashing: 'keeps crashing',
-};
-
-/** The most names or findings that are listed. Without a limit, the failure of a zone with many
- * read replicas would fill the page. */
-const listedMax = 5;
-
 const eventsMax = 6;
 
-function listed(lines: readonly string[], more: string): readonly string[] {
-  const left = lines.length - listedMax;
-  return left > 1 ? [...lines.slice(0, listedMax), `${left} ${more}`] : lines;
+/** The tone of each level of a verdict, and of each severity of its findings. */
+const tones: Readonly<Record<string, Tone>> = {
+  ...{ healthy: 'good', degraded: 'warn', unavailable: 'bad', starting: 'warn' },
+  ...{ note: 'plain', warning: 'warn', alarm: 'bad', outage: 'bad' },
+};
+
+/** The level of the server's verdict, as a word and a tone. */
+export function levelOf({ verdict }: ClusterStatus): { tone: Tone; word: string } {
+  const level = verdict?.level ?? 'starting';
+  return { tone: tones[level] ?? 'plain', word: sentence(level).slice(0, -1) };
 }
 
-/** The state of a cluster in a word, and in a sentence. */
-export function verdictOf(status: ClusterStatus): { tone: Tone; word: string; line: string } {
-  const { leader, faultTolerance, hostTolerance, zoneTolerance, members, self } = status;
-  if (self.role === 'joining') {
-    return { tone: 'warn', word: 'Joining', line: 'This server is not in a cluster yet.' };
-  }
-  if (leader === null) {
-    return { tone: 'bad', word: 'No leader', line: 'There is no leader, so writes must wait.' };
-  }
+/** The findings of the server's verdict that `shows` selects, each with what to do. */
+export function Findings(props: { status: ClusterStatus; shows: (severity: string) => boolean }) {
+  const findings = props.status.verdict?.findings.filter(({ severity }) => props.shows(severity));
+  return findings?.map(({ severity, message }) => (
+    <p key={message} class={`note ${tones[severity]}`}>
+      {sentence(message)}
+    </p>
+  ));
+}
+
+/** Which failures the cluster survives, and what its leader does about its members. */
+function activityOf(status: ClusterStatus, plan: Plan): string {
+  const { self, leader, faultTolerance, hostTolerance, zoneTolerance } = status;
+  if (leader === null) return `${self.name} waits for ${self.waitingFor ?? 'a leader'}.`;
   const survived = toleranceText(faultTolerance, hostTolerance, zoneTolerance);
-  const line =
+  const risk =
     faultTolerance === 0
       ? 'The next failure of a voter stops the cluster.'
       : `The cluster survives the loss of ${survived}.`;
-  const isWell = members.every((one) => isWorking(one) && (one.disk ?? 'well') === 'well');
-  if (!isWell || self.alarm !== null) return { tone: 'warn', word: 'Degraded', line };
-  if (faultTolerance === 0) return { tone: 'warn', word: 'At risk', line };
-  return { tone: 'good', word: 'Healthy', line };
-}
-
-/** What the cluster is doing now, and why. */
-function activityOf({ self, leader, members }: ClusterStatus, plan: Plan): string {
-  if (leader === null) return `${self.name} waits for ${self.waitingFor ?? 'a leader'}.`;
-  if (plan === undefined) return `${leader.name} leads.`;
-  if (plan.outcome === 'change') return `The next step: ${plan.reason}.`;
-  const names = (which: (member: MemberStatus) => boolean): string =>
-    listed(
-      members.filter(which).map(({ name }) => name),
-      'more',
-    ).join(' and ');
-  const down = names(({ health }) => health !== 'alive');
-  const unfit = names((member) => !isWorking(member));
-  const learners = names(({ role }) => role === 'learner');
-  const standbys = names(({ role, health }) => role === 'standby' && health === 'alive');
-  // Rules that only say that the number of voters is as wanted are left out, because they explain
-  // no wait.
-  const rules = plan.reason
-    .split('; ')
-    .filter(
-      (rule) =>
-        !/^(?:there are already |there is no learner|the number of voters is kept odd|$)/.test(
-          rule,
-        ),
-    );
-  const why = rules.length === 0 ? '' : `: ${rules.join('; ')}`;
-  // The planner's rules are about votes, so they explain nothing about a server without one.
-  const whyVoter = names((one) => one.role === 'voter' && !isWorking(one)) === '' ? '' : why;
-  if (down !== '') {
-    const isVoterDown = names(({ role, health }) => role === 'voter' && health !== 'alive') !== '';
-    const then =
-      isVoterDown && standbys !== '' ? `; if that takes long, ${standbys} can vote instead` : '';
-    return `${leader.name} leads, and waits for ${down} to answer${whyVoter || then}.`;
-  }
-  if (unfit !== '') return `${leader.name} leads, and does not count on ${unfit}${whyVoter}.`;
-  if (learners !== '') return `${leader.name} leads, and waits for ${learners} to be ready${why}.`;
-  if (why !== '') return `${leader.name} leads, and changes nothing${why}.`;
-  return `${leader.name} leads. All servers answer, so there is nothing to repair.`;
+  if (plan?.outcome === 'change') return `${risk} The next step: ${plan.reason}.`;
+  // Rules that only say that the number of voters is as wanted explain no wait.
+  const isPlain = /^(?:there are already |there is no learner|the number of voters is kept odd|$)/;
+  const why = (plan?.reason ?? '').split('; ').filter((rule) => !isPlain.test(rule));
+  return `${risk} ${leader.name} leads${why.length > 0 ? `, and waits: ${why.join('; ')}` : ''}.`;
 }
 
 /** The console's main view: a summary of the cluster's health, its picture, recent events and
@@ -148,36 +109,17 @@ export function ClusterPage(): VNode {
 
 function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
   const { status, dataBytes } = view;
-  const { tone, line } = verdictOf(status);
-  const warnings = [
-    status.self.alarm,
-    status.self.open === null ? null : `this server is open: ${status.self.open}`,
-    ...(status.leader === null ? [] : listed(plan?.evidence ?? [], 'more findings')).map(
-      // The page calls a member dead as soon as gossip does, but the leader waits longer. Its
-      // wording would contradict the page.
-      (line) =>
-        `the leader reports: ${line.replace('is not declared dead yet', 'may still come back')}`,
-    ),
-    ...status.otherClusters.map(secondClusterWarning),
-    ...[backupAlarm(status.backup) ?? []].flat(),
-  ];
   const { ageMillis = null } = status.backup ?? {};
   return (
     <>
       <div class="headline" aria-live="polite">
         <h1>
-          <span class={`dot ${tone}`} />
-          {line}
+          <span class={`dot ${levelOf(status).tone}`} />
+          {sentence(status.verdict?.summary ?? '')}
         </h1>
         <p>{activityOf(status, plan)}</p>
       </div>
-      {warnings
-        .filter((text) => text !== null)
-        .map((text) => (
-          <p key={text} class="note warn">
-            {sentence(text)}
-          </p>
-        ))}
+      <Findings status={status} shows={(severity) => severity !== 'outage'} />
       <div class="card figures">
         <Facts
           of={{
@@ -195,7 +137,8 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
   );
 }
 
-/** The servers that wait for the cluster's secret. They have proved nothing, so the card says so. */
+/** The servers that wait for the cluster's secret. They have proved nothing, so the card says
+ * so. */
 function Waiting({ status }: { readonly status: ClusterStatus }): VNode | null {
   const waiting = useLive('getTimeline', { limit: eventsMax }).value?.waiting ?? [];
   // A server is remembered for some seconds after it has got in.
@@ -233,7 +176,6 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
   const [accusers, roundTrip] = [peer?.suspectedBy ?? [], peer?.roundTripMillis ?? null];
   const why = [
     health !== 'alive' && silentMillis ? `silent for ${duration(silentMillis)}` : '',
-    problems[member.problem ?? ''],
     member.drained && healthOf(member).children !== 'drained' ? 'drained' : '',
     accusers.length > 0 ? `suspected by ${accusers.join(', ')}` : '',
     snapshot === null ? '' : `copying data, ${snapshot.percent} %`,
@@ -272,7 +214,6 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
             {percent} %{' '}
           </>
         )}
-        {(member.disk ?? 'well') !== 'well' && <Badge tone="warn">{member.disk}</Badge>}
       </td>
       <td class="number">
         {offset === null ? '–' : `${offset < 0 ? '−' : '+'}${duration(Math.abs(offset))}`}

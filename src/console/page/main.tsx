@@ -8,7 +8,7 @@
 import { render, type VNode } from 'preact';
 import { useEffect, useErrorBoundary } from 'preact/hooks';
 import { ActionsView } from './actions-view.tsx';
-import { ClusterPage, verdictOf } from './cluster-view.tsx';
+import { ClusterPage, Findings, levelOf } from './cluster-view.tsx';
 import { dropNotices, Notices, notify } from './confirm.tsx';
 import { dropDrafts, hasDrafts, mayDiscard, OtherDrafts } from './drafts.tsx';
 import { KeysView } from './keys-view.tsx';
@@ -74,6 +74,9 @@ function Console(): VNode {
       <Sidebar current={title} cluster={cluster} isLive={failure === null} />
       <main>
         <div class="banners">
+          {failure === null && cluster && (
+            <Findings status={cluster.status} shows={(severity) => severity === 'outage'} />
+          )}
           {failure === null ? <LastKnown /> : <Outage failure={failure} cluster={cluster} />}
         </div>
         <OtherDrafts />
@@ -154,7 +157,7 @@ function Guard({ children }: { readonly children: VNode }): VNode {
 
 function Sidebar(props: { current: string; cluster: Overview | undefined; isLive: boolean }) {
   const { current, cluster, isLive } = props;
-  const { tone, word } = cluster && isLive ? verdictOf(cluster.status) : offline;
+  const { tone, word } = cluster && isLive ? levelOf(cluster.status) : offline;
   return (
     <header class="sidebar">
       <div class="brand">

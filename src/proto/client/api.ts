@@ -14,7 +14,8 @@ import {
   ProtobufError,
   type Writable,
 } from '../protobuf.ts';
-import type { ClusterStatus } from './client-messages.ts';
+import type { ClusterStatus, ObservedStatus, Verdict } from './client-messages.ts';
+import { verdictOf } from './verdict.ts';
 
 /** The generated definitions of the methods of `quorate.v1`, by method name. */
 export const methods = v1.QuorateDefinition.methods;
@@ -64,9 +65,9 @@ export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
 }
 
 /** Converts a response of Status to `ClusterStatus`. The optional fields that the server does not
- * report are missing, not null.
+ * report are missing, not null. A server of 0.2.0 sends no verdict, so its status is judged here.
  * @throws ProtobufError if the response does not describe its server */
-export function statusOf(response: Decoded<v1.StatusResponse>) {
+export function statusOf({ verdict, ...response }: Decoded<v1.StatusResponse>): ClusterStatus {
   const { backup, differingSettings, waitingForSpace, missingLinks, evictedIds, self, ...rest } =
     response;
   if (self === null) throw new ProtobufError('the status does not describe its server');
@@ -83,5 +84,6 @@ export function statusOf(response: Decoded<v1.StatusResponse>) {
     ...(missingLinks && { missingLinks }),
     ...(evictedIds.length > 0 && { evictedIds }),
   };
-  return { ...rest, ...optional, self: { ...always, ...reported } } as ClusterStatus;
+  const status = { ...rest, ...optional, self: { ...always, ...reported } } as ObservedStatus;
+  return { ...status, verdict: (verdict as Verdict | null) ?? verdictOf(status) };
 }

@@ -11,6 +11,5 @@ export interface CertificateExpiry {
   readonly validUntil: number;
 }
 
-/** Operators are warned this long before a certificate expires, milliseconds. The Prometheus alert
- * rule has the same time. */
+/** Operators are warned this long before a certificate expires, milliseconds. */
 export const expirySoonMillis = 14 * 86_400_000;

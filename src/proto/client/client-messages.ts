@@ -161,10 +161,8 @@ export interface OtherCluster extends v1.StatusResponse_OtherCluster {}
 /** The status of the cluster, as the asked server sees it. A field that is not set is null. This
  * type must stay stable, because `--json` prints it as it is. */
 export interface ClusterStatus
-  extends Omit<
-    Decoded<v1.StatusResponse>,
-    'backup' | 'self' | 'differingSettings' | 'waitingForSpace' | 'missingLinks' | 'evictedIds'
-  > {
+  extends Omit<Decoded<v1.StatusResponse>, 'backup' | 'self' | 'verdict' | RareField> {
+  readonly verdict: Verdict;
   readonly members: readonly MemberStatus[];
   readonly otherClusters: readonly OtherCluster[];
   /** Names the running members whose settings for backups or security differ, in one line.
@@ -181,6 +179,22 @@ export interface ClusterStatus
   /** The state of the continuous backups. @default no server has `backup-to` */
   readonly backup?: BackupStatus;
   readonly self: ServerStatus;
+}
+
+type RareField = 'differingSettings' | 'waitingForSpace' | 'missingLinks' | 'evictedIds';
+
+/** A status before it is judged. */
+export type ObservedStatus = Omit<ClusterStatus, 'verdict'>;
+
+/** How the asked server judges the health of its cluster. */
+export interface Verdict extends v1.Verdict {
+  readonly level: 'healthy' | 'degraded' | 'unavailable' | 'starting';
+  readonly findings: readonly Finding[];
+}
+
+/** One thing that is wrong with a cluster, and what to do about it. */
+export interface Finding extends v1.Verdict_Finding {
+  readonly severity: 'outage' | 'alarm' | 'warning' | 'note';
 }
 
 /** The state of the continuous backups. A field that is not set is null. */

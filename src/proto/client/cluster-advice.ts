@@ -51,14 +51,3 @@ export function chooseCluster(clusters: readonly ClusterContact[]): string {
 /** Begins the alarm about streams that exceed their retention. The names of the streams and their
  * groups follow, up to the end of the alarm. */
 export const heldBackAlarm = 'a consumer group holds a stream back beyond its retention';
-
-/** The alarm text if continuous backups fail; null: they do not fail. */
-export function backupAlarm(
-  backup?: {
-    readonly shippers: readonly string[];
-    readonly error?: string | null | undefined;
-  } | null,
-): string | null {
-  const [server] = backup?.shippers ?? [];
-  return backup?.error ? `backups fail${server ? ` on ${server}` : ''}: ${backup.error}` : null;
-}

@@ -8,6 +8,7 @@ import type { Addressed } from '../../base/encoding/address-list.ts';
 import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { ClusterStatus } from './client-messages.ts';
+import { secondCluster } from './verdict.ts';
 
 /** The addresses without loopback addresses, which would mislead a reader on another machine. */
 export function addressesForRemote(addresses: readonly string[]): readonly string[] {
@@ -23,7 +24,10 @@ export function errorForRemote(error: ErrorInfo): ErrorInfo {
 /** A status for a client on another machine, without loopback addresses. */
 export function statusForRemote(status: ClusterStatus): ClusterStatus {
   const members = status.members.map(forRemote);
-  return { ...status, members, otherClusters: status.otherClusters.map(forRemote) };
+  const otherClusters = status.otherClusters.map(forRemote);
+  const rest = status.verdict.findings.filter(({ kind }) => kind !== 'name');
+  const verdict = { ...status.verdict, findings: [...rest, ...otherClusters.map(secondCluster)] };
+  return { ...status, members, otherClusters, verdict };
 }
 
 /** A copy of a server's description with only the addresses that another machine can use. */

@@ -20,7 +20,7 @@ import {
   ViewEndedError,
 } from '../../base/store.ts';
 import type { StoreImage, StoreInFile } from '../../base/store-image.ts';
-import { type Disk, type DiskFile, isOutOfSpace } from '../../storage/disk/disk.ts';
+import { type Disk, type DiskError, type DiskFile, isOutOfSpace } from '../../storage/disk/disk.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
 
 /** Makes room for a write that has found no space, and repeats the write in `store`. Passes
@@ -232,10 +232,19 @@ export function guardedDisk(disk: Disk, log: Log): Disk {
 }
 
 /** Wraps a log's `readRecords` so that errors of a damaged or closed store in its callbacks do not
- * end the process. */
-export function guardedReads(store: LogStore, log: Log): Pick<LogStore, 'readRecords'> {
+ * end the process.
+ * @param damageMet is told of a damaged entry in the log */
+export function guardedReads(
+  store: LogStore,
+  log: Log,
+  damageMet: (index: number, error: DiskError) => void,
+): Pick<LogStore, 'readRecords'> {
   return {
     readRecords: (indexes, bytesMax, done) =>
-      store.readRecords(indexes, bytesMax, guarded(done, log)),
+      store.readRecords(indexes, bytesMax, (error, entries) => {
+        const index = indexes[Math.max(0, entries.indexOf(null))] ?? 0;
+        if (error?.code === 'DAMAGED') damageMet(index, error);
+        guarded(done, log)(error, entries);
+      }),
   };
 }

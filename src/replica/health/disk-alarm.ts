@@ -138,6 +138,16 @@ export class DiskAlarm {
     return this.#blockedAt !== null;
   }
 
+  /** Whether this leader has entries, and has committed none for `stalledMillis`. */
+  get isStalled(): boolean {
+    const isLong = this.#deps.clock.monotonicMillis() - this.#committedAt >= stalledMillis;
+    return isLong && this.#isStuckAt(this.#deps.core.status());
+  }
+
+  #isStuckAt({ commit, lastIndex }: CoreStatus): boolean {
+    return commit <= this.#commit && commit < lastIndex;
+  }
+
   // ---- events ----
 
   /** The log has run out of disk space, or has space again (null). */
@@ -244,9 +254,8 @@ export class DiskAlarm {
 
   #limitCommands(status: CoreStatus, full: readonly MemberInfo[]): void {
     const { clock, core, requests } = this.#deps;
-    const { commit, lastIndex } = status;
-    if (commit > this.#commit || commit === lastIndex) {
-      this.#commit = commit;
+    if (!this.#isStuckAt(status)) {
+      this.#commit = status.commit;
       this.#committedAt = clock.monotonicMillis();
     }
     requests.rejectCommands(this.#error(full), (command) => {

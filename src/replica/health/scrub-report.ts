@@ -1,7 +1,7 @@
 /**
- * Handles damage on the disk, found by the scrubber (storage/log/scrubber.ts) or while sending
- * a snapshot. The member logs each damaged place once, shows the damage in its status while it
- * exists, and writes a checkpoint: compaction then drops the damaged entries before the checkpoint.
+ * Handles damage on the disk, found by the scrubber (storage/log/scrubber.ts) or by a reader of the
+ * log. The member logs each damaged place once, shows the damage in its status while it exists, and
+ * writes a checkpoint: compaction then drops the damaged entries before the checkpoint.
  *
  * The server remains a member. Its recent votes and acknowledgements are in memory and intact on
  * disk, and the damaged entries are committed, so other members have them. But the server should
@@ -78,8 +78,7 @@ export class ScrubReport {
     this.#deps.scrub?.stop();
   }
 
-  /** Records damage that was met outside the scrubber, when an entry was read for a snapshot or for
-   * cleaning. */
+  /** Records damage that was met outside the scrubber, when an entry was read. */
   met(kind: ScrubFinding['kind'], index: Index, { damage, message }: DiskError): void {
     const entries = { first: index, last: index };
     const unknown = { file: 'the log', offset: 0, entries, reason: message };

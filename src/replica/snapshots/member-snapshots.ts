@@ -124,14 +124,11 @@ export class MemberSnapshots {
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
     this.#deps = deps;
     const { identity, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
-    const { membership, gossip, refs, peers, transport, rows, diskSpace } = deps;
+    const { membership, refs, peers, transport, rows, diskSpace } = deps;
     const { tickMillis, laggardBytesMax, keptMillis = 0 } = options;
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
-      this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
-      // The damage is gossiped at once, because the membership planner moves the leadership by it.
-      // A report of a full disk is more urgent, and must not be overwritten.
-      if (hasSpace()) gossip.disk('failed');
+      this.damageMet(index, error);
       // A follower leaves damaged entries to another sender. The leader is every receiver's last
       // resort, so it skips them, unless it is handing over its leadership.
       return core.leader !== identity.memberId || membership.isHandingOver;
@@ -156,7 +153,14 @@ export class MemberSnapshots {
       damageMet,
     });
     this.orders = this.#makeOrders();
-    this.backups = new Backups({ ...sources, logBytesAfter: (index) => store.bytesAfter(index) });
+    this.backups = new Backups({
+      ...sources,
+      logBytesAfter: (index) => store.bytesAfter(index),
+      damageMet: (index, error) => {
+        this.damageMet(index, error);
+        return false;
+      },
+    });
     this.checkpointer = this.#makeCheckpointer(options);
     const { checkpointer } = this;
     this.#reserve = new StoreReserve({ ...local, room: rows.room, wal: store, checkpointer });
@@ -185,6 +189,16 @@ export class MemberSnapshots {
     this.#compactor =
       laggardBytesMax === null ? null : new Compactor({ ...kept, laggardBytesMax }, base, keeping);
     this.receiver = this.#makeReceiver();
+  }
+
+  /** Reports an entry that cannot be read. Every reader of the log calls this, or the server would
+   * seem healthy until its scrubber comes to the same place. */
+  damageMet(index: Index, error: DiskError): void {
+    const { core, gossip, shortage } = this.#deps;
+    this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
+    // The damage is gossiped at once, because the membership planner moves the leadership by it.
+    // A report of a full disk is more urgent, and must not be overwritten.
+    if (shortage() === null) gossip.disk('failed');
   }
 
   #makeFileSource(): StoreFileSource {
@@ -281,8 +295,9 @@ export class MemberSnapshots {
     const last = Math.min(appliedIndex, persisted);
     if (from > last) return answer({ ok: true, value: { entries: [], appliedIndex, revision } });
     store.read(from, last, logBytesAtOnce, (error, entries) => {
-      if (error === null) answer({ ok: true, value: { entries, appliedIndex, revision } });
-      else answer({ ok: false, error: { code: 'DAMAGED', message: error.message } });
+      if (error === null) return answer({ ok: true, value: { entries, appliedIndex, revision } });
+      if (error.code === 'DAMAGED') this.damageMet(from, error);
+      answer({ ok: false, error: { code: 'DAMAGED', message: error.message } });
     });
   }
 

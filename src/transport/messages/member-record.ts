@@ -106,12 +106,14 @@ export const memberRecord = v.object({
   /** The size of the server's state, bytes.
    * @default the server has space, and does not lead a member with a full disk */
   stateBytes: v.optional(counter),
-  /** The learners that are ready to replace a voter; null if the server does not lead, or has no
-   * such learner. */
+  /** The learners that stand by; null if the server does not lead, or has no learner. */
   standbys: v.nullish(standbys, null),
   /** The members that the server, as leader, considers unhealthy, and why. Empty unless it
    * leads. */
   unhealthy: list(v.object({ id: positive, problem: v.picklist(problems) }), standbysMax),
+  /** Why the server, as leader, takes no writes: its data has reached a `limit`, or its commits
+   * have `stalled`. @default it takes writes, or does not lead */
+  stoppage: v.optional(v.picklist(['limit', 'stalled'])),
   /** The latest hash of the server's state, to compare with other members; null: none was computed
    * since the server started. */
   stateHash: v.nullish(stateHash, null),

@@ -281,6 +281,7 @@ test('only root learns from the alarm which group holds a stream back', () =>
     assert.match(String(await alarm()), '"clerks" of "payroll"');
     await using ann = await library(stage, { user: 'ann', password });
     assert.match(String(await alarm(ann)), /^a consumer group holds .*: root sees which$/);
+    assert.not.match(JSON.stringify(await ann.status()), /clerks|payroll/);
     assert.is(await outcome(operator.trim(4, { stream: queue.stream })), 'CONFLICT');
     const limits = { recordsMax: 1, force: true };
     const { state } = await operator.setRetention(limits, { stream: queue.stream });

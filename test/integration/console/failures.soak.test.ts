@@ -91,7 +91,7 @@ visit('Cluster: it shows a failure, and who has noticed it', 'cluster', async ()
   await row('server3').getByText(/\d+ %/).waitFor();
   await servers.byName('server4').kill();
   await sees('The cluster survives the loss of any 1 server,');
-  await sees(/leads, and waits for server4 to answer/);
+  await sees('server4 does not answer: start it');
   await row('dead')
     .getByText(/suspected by server/)
     .waitFor();
@@ -262,7 +262,7 @@ visit('Load: it plots the past', 'load?minutes=60', async () => {
 visit('Cluster: without a majority it says whom it waits for', 'cluster', async () => {
   await sees('The next failure of a voter stops the cluster.');
   await servers.byName('server3').kill();
-  await sees('There is no leader');
+  await sees(/No majority of the voters answers: start .*server3.*force-new-cluster/);
   await sees(/server2 waits for .*server3/);
   await servers.start(servers.byName('server3'));
   await servers.start(servers.byName('server1'));

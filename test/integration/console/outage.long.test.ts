@@ -80,8 +80,8 @@ test('a removal is predicted by the planner, also just after an election', async
   assert.ok(await button('Remove').isDisabled());
   await button('Cancel').click();
   await open('cluster');
-  await sees('leads, and does not count on server4.');
-  await sees('The leader reports: server4 is drained.');
+  await sees('Degraded, writes work: server4 is drained.');
+  await sees('run "quorate members undrain server4"');
 });
 
 test('the timeline tells a transfer from a leader that froze', async () => {

@@ -44,7 +44,7 @@ testWithBrowser('stored markup stays text, and changes arrive by one stream', as
   await stage.client.put(markup, `{"a":"<script>alert(1)</script>\u202e"}`);
   const faults: string[] = [];
   const page = await openPage(browser, `http://${stage.address}/`, faults);
-  await page.getByRole('heading', { name: 'The next failure of a voter stops' }).waitFor();
+  await page.getByRole('heading', { name: 'Healthy, writes work' }).waitFor();
   await page.keyboard.press('3');
   await page.getByRole('link', { name: markup }).click();
   await page.getByText('"<script>alert(1)</script>\\u{202e}"').waitFor();

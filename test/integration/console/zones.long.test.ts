@@ -44,7 +44,7 @@ test('the leader is drained and undrained, and a policy brings the leadership ba
   await page.keyboard.press('Escape');
   await page.goto(`${url}cluster`);
   await sees('The next failure of a voter stops the cluster.');
-  await sees(/leads, and does not count on one: no standby is ready to replace one/);
+  await sees(/leads, and waits: no standby is ready to replace one/);
   await page.goto(`${url}actions`);
   await confirm(page, 'Undrain one', 'is in service');
   await page.getByLabel(/^leader-zones.*in which the leader should be/).fill('a');
@@ -79,7 +79,7 @@ const inZones = (members: object[]) => members.map((one, at) => ({ ...one, zone:
 const voters = [{}, {}, {}, {}, {}];
 const nine = inZones([
   ...[{}, {}, { drained: true }, { problem: 'crashing' }, {}],
-  ...[{ role: 'standby' }, { role: 'learner', health: 'dead' }, { role: 'replica' }],
+  ...[{ role: 'standby' }, { role: 'standby', health: 'dead' }, { role: 'replica' }],
   { role: 'standby' },
 ]);
 const replicas = Array.from({ length: 200 }, (_, at) => {
@@ -106,7 +106,7 @@ test('the picture groups servers by zone, and stays readable in large clusters',
     [
       nine,
       'server1leader server5voter server9standby server2voter server6standby server3drained ' +
-        'server7dead server4unhealthy server8replica',
+        'server7dead server4crashing server8replica',
     ],
     [
       inZones([...voters, ...replicas]),

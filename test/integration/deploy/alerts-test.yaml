@@ -31,6 +31,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - { series: 'quorate_writes_work{job="bad",instance="bad"}', values: "0x30" }
+      - { series: 'quorate_has_leader{job="bad",instance="bad"}', values: "1x30" }
+      - { series: 'quorate_writes_work{job="good",instance="good"}', values: "1x30" }
+      - { series: 'quorate_has_leader{job="good",instance="good"}', values: "1x30" }
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: QuorateWritesFail
+        exp_alerts:
+          - exp_labels: { job: bad, instance: bad, severity: critical }
+            exp_annotations:
+              summary: "bad has a leader, but writes fail."
+              hint: 'Run "quorate status" at this server. It says what to do.'
+
+  - interval: 1m
+    input_series:
       - { series: 'quorate_fault_tolerance{job="bad",instance="bad"}', values: "0x30" }
       - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x30" }
       - { series: 'quorate_fault_tolerance{job="good",instance="good"}', values: "1x30" }
@@ -46,58 +61,21 @@ tests:
 
   - interval: 1m
     input_series:
-      - { series: 'quorate_zone_tolerance{job="bad",instance="bad"}', values: "0x30" }
+      - {
+          series: 'quorate_finding{job="bad",instance="bad",kind="zones",severity="warning"}',
+          values: "1x30",
+        }
       - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x30" }
       - {
-          series: 'quorate_member_info{job="bad",instance="bad",member="a",zone="a"}',
-          values: "1x30",
+          series: 'quorate_finding{job="good",instance="good",kind="zones",severity="warning"}',
+          values: "1 stale",
         }
-      - {
-          series: 'quorate_member_info{job="bad",instance="bad",member="b",zone="b"}',
-          values: "1x30",
-        }
-      - {
-          series: 'quorate_member_info{job="bad",instance="bad",member="c",zone="c"}',
-          values: "1x30",
-        }
-      - { series: 'quorate_zone_tolerance{job="good",instance="good"}', values: "1x30" }
       - { series: 'quorate_is_leader{job="good",instance="good"}', values: "1x30" }
-      - {
-          series: 'quorate_member_info{job="good",instance="good",member="a",zone="a"}',
-          values: "1x30",
-        }
-      - {
-          series: 'quorate_member_info{job="good",instance="good",member="b",zone="b"}',
-          values: "1x30",
-        }
-      - {
-          series: 'quorate_member_info{job="good",instance="good",member="c",zone="c"}',
-          values: "1x30",
-        }
-      # The third zone has only a read replica.
-      - { series: 'quorate_zone_tolerance{job="two",instance="two"}', values: "0x30" }
-      - { series: 'quorate_is_leader{job="two",instance="two"}', values: "1x30" }
-      - {
-          series: 'quorate_member_info{job="two",instance="two",member="a",zone="a"}',
-          values: "1x30",
-        }
-      - {
-          series: 'quorate_member_info{job="two",instance="two",member="b",zone="b"}',
-          values: "1x30",
-        }
-      - {
-          series: 'quorate_member_info{job="two",instance="two",member="c",zone="c"}',
-          values: "1x30",
-        }
-      - {
-          series: 'quorate_member_up{job="two",instance="two",member="c",role="replica"}',
-          values: "1x30",
-        }
     alert_rule_test:
       - eval_time: 6m
         alertname: QuorateNoZoneTolerance
         exp_alerts:
-          - exp_labels: { job: bad, instance: bad, severity: warning }
+          - exp_labels: { job: bad, instance: bad, kind: zones, severity: warning }
             exp_annotations:
               summary: "The loss of one zone can stop the cluster, although it has three or more."
               hint: 'Run "quorate members plan". It says why the votes are not spread. Each zone needs a healthy server.'
@@ -306,20 +284,20 @@ tests:
   - interval: 1m
     input_series:
       - {
-          series: 'quorate_member_clock_offset_seconds{job="bad",instance="bad",member="b"}',
-          values: "-3x30",
+          series: 'quorate_finding{job="bad",instance="bad",kind="clock",severity="warning",member="b"}',
+          values: "1x30",
         }
       - { series: 'quorate_is_leader{job="bad",instance="bad"}', values: "1x30" }
       - {
-          series: 'quorate_member_clock_offset_seconds{job="good",instance="good",member="b"}',
-          values: "0.1x30",
+          series: 'quorate_finding{job="good",instance="good",kind="clock",severity="warning",member="b"}',
+          values: "1 stale",
         }
       - { series: 'quorate_is_leader{job="good",instance="good"}', values: "1x30" }
     alert_rule_test:
       - eval_time: 10m
         alertname: QuorateClockOffset
         exp_alerts:
-          - exp_labels: { job: bad, instance: bad, member: b, severity: warning }
+          - exp_labels: { job: bad, instance: bad, kind: clock, member: b, severity: warning }
             exp_annotations:
               summary: "The clock of b is wrong by more than a second."
               hint: "Check its time service (NTP)."
@@ -359,18 +337,18 @@ tests:
   - interval: 1m
     input_series:
       - {
-          series: 'quorate_certificate_expiry_timestamp_seconds{job="bad",instance="bad",of="client"}',
-          values: "1200000x30",
+          series: 'quorate_finding{job="bad",instance="bad",kind="certificate",severity="warning",member="a"}',
+          values: "1x30",
         }
       - {
-          series: 'quorate_certificate_expiry_timestamp_seconds{job="good",instance="good",of="server"}',
-          values: "1220000x30",
+          series: 'quorate_finding{job="good",instance="good",kind="certificate",severity="warning",member="a"}',
+          values: "1 stale",
         }
     alert_rule_test:
       - eval_time: 15m
         alertname: QuorateCertificateExpires
         exp_alerts:
-          - exp_labels: { job: bad, instance: bad, of: client, severity: warning }
+          - exp_labels: { job: bad, instance: bad, kind: certificate, member: a, severity: warning }
             exp_annotations:
-              summary: "bad: the client certificate expires within 14 days."
-              hint: 'Replace it. For a client, the log of this server has its name, and "quorate cert new" makes one.'
+              summary: "bad: a certificate expires within 14 days."
+              hint: 'Replace the one that "quorate status" names. For a client, the log of this server has its name, and "quorate cert new" makes one.'

@@ -223,6 +223,7 @@ test('the limits of requests and transactions can be raised', async ({ client })
 test('an alarm stops writes until it is cleared, and Status reports it', async ({
   client,
   address,
+  server,
 }) => {
   const post = async (path: string, body = {}) =>
     JSON.parse((await json(address, `/v3/${path}`, body)).body);
@@ -246,8 +247,10 @@ test('an alarm stops writes until it is cleared, and Status reports it', async (
       `etcdserver: ${error}`,
     );
     assert.is((await remove()).code, alarm === 'CORRUPT' ? 15 : undefined);
+    assert.match(server.status().verdict.summary, 'writes fail: an operator has raised an alarm');
     await post('maintenance/alarm', { action: 'DEACTIVATE', ...raised });
     assert.is((await client.call('KV/Put', put, { key: bytes('a') })).error, '');
+    assert.is(server.status().verdict.writesWork, true);
   }
   assert.is((await post('maintenance/hash')).hash, (await post('maintenance/hashkv')).hash);
 });

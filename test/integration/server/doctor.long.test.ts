@@ -10,6 +10,7 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { verdictOf } from '../../../src/proto/client/verdict.ts';
 import { programVersion } from '../../../src/server/program-version.ts';
 import { type Answer, checkCluster } from '../../../src/tools/doctor/cluster-checks.ts';
 import { examine } from '../../../src/tools/doctor/doctor.ts';
@@ -115,46 +116,52 @@ test('the time of a write decides what a disk is good for', () => {
   );
 });
 
-const member = { name: 'a', health: 'alive', version: programVersion(), clockOffsetMillis: 0 };
+const member = {
+  ...{ name: 'a', memberId: 1, role: 'voter', health: 'alive', version: programVersion() },
+  ...{ problem: null, silentMillis: 0, clockOffsetMillis: 0 },
+};
+
+/** Three voters, of which the last two have what is given. */
+function voters(b: object, c: object = {}): object {
+  const others = [b, c].map((more, at) => ({ ...member, name: 'bc'[at], memberId: 2, ...more }));
+  return { members: [member, ...others] };
+}
 
 /** What a server of a healthy cluster answers, but for what is given. */
 function answer(status: object | null): Answer {
+  if (status === null) return { address: 'a:1', status, reason: 'connection refused' };
   const self = { name: 'a', waitingFor: null, alarm: null };
-  const well = {
-    clusterId: 'aa',
-    leader: member,
-    members: [member],
-    self,
-    faultTolerance: 1,
-    otherClusters: [],
-  };
-  const said = status === null ? null : ({ ...well, ...status } as unknown as ClusterStatus);
-  return { address: 'a:1', status: said, reason: 'connection refused' };
+  const well = { clusterId: 'aa', leader: member, self, faultTolerance: 1, otherClusters: [] };
+  const seen = { ...well, ...voters({}), ...status } as unknown as ClusterStatus;
+  const verdict = verdictOf(seen, [], Date.now());
+  return { address: 'a:1', status: { ...seen, verdict }, reason: '' };
 }
 
-function validUntil(millis: number): object {
-  return { self: { name: 'b', alarm: null, certificates: [{ of: 'server', validUntil: millis }] } };
+function atB(self: object): object {
+  return { self: { name: 'b', waitingFor: null, alarm: null, ...self } };
 }
+
+const validUntil = (millis: number) =>
+  atB({ certificates: [{ of: 'server', validUntil: millis }] });
 
 test('what is wrong with a cluster', () => {
+  const gone = { health: 'dead', silentMillis: 9000 };
   const rows: readonly (readonly [readonly (object | null)[], RegExp])[] = [
-    [[{}], /^ok cluster: a leads/],
+    [[{}], /^ok cluster: a says: healthy, tolerates 1/],
     [[null], /^warning server: no server answers at a:1 \(connection refused\)/],
     [[{}, null], /^problem server: no server answers at a:1/],
     [[{}, { clusterId: 'bb' }], /^problem cluster: .* different clusters \(aa and bb\)/],
-    [[{}, { leader: null }], /^problem server: a: it waits for a leader/],
-    [[{ leader: null }, {}], /^ok cluster: a leads/],
-    [[{}, { self: { name: 'b', alarm: 'full' } }], /^problem server: b: full/],
+    [[{}, { leader: null }], /^problem cluster: a says: unavailable, writes fail/],
+    [[{ leader: null }, {}], /^ok cluster: a says: healthy/],
+    [[{}, atB({ alarm: 'full' })], /^problem alarm: b says: full/],
     [[{ backup: { shippers: ['a'], error: 'full' } }], /^problem backups: .* on a: full/],
-    [[{}, validUntil(0)], /^problem server: b: .* certificate is 1970-01-01: renew it/],
-    [[validUntil(Date.now() + 86_400_000)], /^warning server: b: .* renew it/],
-    [[{ leader: null }], /^problem cluster: it accepts no writes: a waits for a leader/],
-    [[{ members: [member, { ...member, name: 'b', health: 'dead' }] }], /^warning .* Start b/],
-    [[{ members: [{ ...member, version: '9' }] }], /^warning versions: .*, 9\): upgrade/],
-    [
-      [{ members: [{ ...member, clockOffsetMillis: -5000 }] }],
-      /^problem clock: .* a is 5 s behind/,
-    ],
+    [[{}, validUntil(0)], /^problem certificate: b says: .* has EXPIRED: RENEW IT/],
+    [[validUntil(Date.now() + 86_400_000)], /^warning certificate: b says: .* RENEW IT/],
+    [[{ leader: null, ...voters(gone, gone) }], /^problem majority: .* start b and c, .*-cluster"/],
+    [[voters({ disk: 'full' }, { disk: 'full' })], /^problem cluster: .* writes fail/],
+    [[voters(gone)], /^warning dead: .* b does not answer: start it/],
+    [[voters({ version: '9' })], /^warning versions: .*, 9\): upgrade/],
+    [[voters({ clockOffsetMillis: -5000 })], /^warning clock: .* b is 5 s behind/],
   ];
   for (const [answers, pattern] of rows) {
     has(checkCluster(answers.map(answer)).map(lineOf), pattern);
@@ -165,15 +172,18 @@ test('unhealthy and drained members, and zones whose loss is not survived, are w
   const inZones = (...zones: string[]) => zones.map((zone) => ({ ...member, zone }));
   const replica = { ...member, zone: 'c', role: 'replica' };
   const rows: readonly (readonly [object, RegExp])[] = [
-    [{ members: [{ ...member, problem: 'full' }] }, /^a is unhealthy \(full\): see .* why a$/],
-    [{ members: [{ ...member, drained: true }] }, /^a is drained: .* members undrain a$/],
-    [{ members: inZones('c', 'a', 'b'), zoneTolerance: 0 }, /one zone .* has 3 \(a, b, c\)/],
+    [voters({ problem: 'behind' }), /^a says: b does not keep up: .* why b"$/],
+    [voters({ drained: true }), /^a says: b is drained: .* members undrain b"$/],
+    [{ members: inZones('c', 'a', 'b'), zoneTolerance: 0 }, /one zone .* members plan"$/],
     [{ members: inZones('a', 'b', 'c'), zoneTolerance: 1 }, /^$/],
     [{ members: [...inZones('a', 'a', 'b'), replica], zoneTolerance: 0 }, /^$/],
     [{ members: inZones('a', 'b', 'c'), zoneTolerance: 0, leader: null }, /^$/],
   ];
   for (const [status, pattern] of rows) {
-    const warnings = checkCluster([answer(status)]).filter(({ verdict }) => verdict === 'warning');
+    // Both servers say the same, which is shown once.
+    const warnings = checkCluster([answer(status), answer(status)]).filter(
+      ({ check, verdict }) => verdict === 'warning' && check !== 'cluster',
+    );
     assert.match(warnings.map(({ message }) => message).join('\n'), pattern);
   }
 });

@@ -105,7 +105,8 @@ test('the log, the status and the metrics show what is open, and when certificat
     assert.match(page, '\nquorate_open 1\n');
     await using client = await connect({ server });
     const text = (await statusText(await client.status())).replace(/\s+/g, ' ');
-    assert.match(text, /authority certificate 2200-01-01; client certificate \S+ \(RENEW IT\)/);
+    assert.match(text, /authority certificate 2200-01-01; client certificate \S+/);
+    assert.match(text, 'WARNING the client certificate expires soon: RENEW IT');
     assert.match(text, /OPEN anyone .* ZooKeeper/);
     assert.is(daysLeft(await metricsAs('ann', 365), 'client'), 100, 'ann has a new one');
     assert.equal(

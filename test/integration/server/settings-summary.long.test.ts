@@ -85,7 +85,7 @@ test('status and doctor warn until a server is restarted with the same settings'
     assert.match(text, `WARNING servers should have the same settings, but ${wanted}`);
     const findings = checkCluster([{ address: second.address, status, reason: '' }]);
     const found = findings.find(({ check }) => check === 'settings');
-    assert.ok(found?.verdict === 'warning' && found.message.endsWith(wanted));
+    assert.ok(found?.verdict === 'warning' && found.message.includes(wanted));
     await second.stop();
     await servers.start(second, audited('2'));
     await servers.until('no warning', ({ self, members, differingSettings }) => {

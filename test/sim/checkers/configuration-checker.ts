@@ -10,9 +10,10 @@ import { moreThanHalf } from './majorities.ts';
 import type { TrackedMember } from './tracked-member.ts';
 import { demand } from './violation.ts';
 
-/** Reasons for which votes move, in the words of src/cluster/membership/planner/voter-reasons.ts. */
+/** Reasons for which votes move, in the words of
+ * src/cluster/membership/planner/voter-reasons.ts. */
 const marksOfReasons: readonly (readonly [RegExp, Mark])[] = [
-  [/replaces .*: dead for/, 'dead voter replaced'],
+  [/replaces .*: (?:dead|stopped) for/, 'dead voter replaced'],
   [/replaces .*: it has had a full disk/, 'voter with a full disk replaced'],
   [/replaces .*: it has not stored/, 'voter that stores nothing replaced'],
   [/replaces .*: it has crashed/, 'crashing voter replaced'],

@@ -78,39 +78,36 @@ function standbys({ members }: ClusterStatus): readonly string[] {
   return members.filter(({ role }) => role === 'standby').map(({ name }) => name);
 }
 
-stageTest(
-  'every server knows who is a standby; while there is no leader, nobody does',
-  (scenario) => {
-    const leads = (host: SimHost): boolean => statusOf(host)?.self.role === 'leader';
-    const leader = (): SimHost | undefined => scenario.up.find(leads);
-    const hasOne = (): boolean => scenario.seesAll((status) => standbys(status).length === 1);
-    const reported = (): SimHost[] =>
-      scenario.up.filter((host) => {
-        const status = statusOf(host);
-        return status !== undefined && standbys(status).length === 1;
-      });
-    scenario.until(() => reported().some(leads), 'known to the leader');
-    // The leader checks once a second and then publishes.
-    assert.ok(scenario.until(hasOne, 'known to all') <= 1500);
-    const names = new Set(
-      scenario.up.map((host) => standbys(statusOf(host) as ClusterStatus).join()),
-    );
-    assert.is(names.size, 1);
-    const old = leader();
-    assert.ok(old !== undefined);
-    const voter = scenario.up.find((host) => statusOf(host)?.self.role === 'follower');
-    assert.ok(voter !== undefined);
-    // With a majority left, the next leader could come before all miss the old one.
-    old.kill(true);
-    voter.kill(true);
-    const isLeaderless = (): boolean => scenario.seesAll(({ leader: next }) => next === null);
-    scenario.until(isLeaderless, 'without a leader');
-    assert.equal(reported(), []);
-    voter.start();
-    scenario.until(() => leader() !== undefined, 'another leader');
-    scenario.until(hasOne, 'known to all again');
-  },
-);
+stageTest('every server knows who is a standby, also while there is no leader', (scenario) => {
+  const leads = (host: SimHost): boolean => statusOf(host)?.self.role === 'leader';
+  const leader = (): SimHost | undefined => scenario.up.find(leads);
+  const hasOne = (): boolean => scenario.seesAll((status) => standbys(status).length === 1);
+  const reported = (): SimHost[] =>
+    scenario.up.filter((host) => {
+      const status = statusOf(host);
+      return status !== undefined && standbys(status).length === 1;
+    });
+  scenario.until(() => reported().some(leads), 'known to the leader');
+  // The leader checks once a second and then publishes.
+  assert.ok(scenario.until(hasOne, 'known to all') <= 1500);
+  const names = new Set(
+    scenario.up.map((host) => standbys(statusOf(host) as ClusterStatus).join()),
+  );
+  assert.is(names.size, 1);
+  const old = leader();
+  assert.ok(old !== undefined);
+  const voter = scenario.up.find((host) => statusOf(host)?.self.role === 'follower');
+  assert.ok(voter !== undefined);
+  // With a majority left, the next leader could come before all miss the old one.
+  old.kill(true);
+  voter.kill(true);
+  const isLeaderless = (): boolean => scenario.seesAll(({ leader: next }) => next === null);
+  scenario.until(isLeaderless, 'without a leader');
+  assert.is(reported().length, scenario.up.length);
+  voter.start();
+  scenario.until(() => leader() !== undefined, 'another leader');
+  scenario.until(hasOne, 'known to all again');
+});
 
 stageTest('a slow disk is known to all, and that it is well again', (scenario) => {
   const [victim] = scenario.up.filter((host) => statusOf(host)?.self.role === 'follower');

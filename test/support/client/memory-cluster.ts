@@ -15,6 +15,7 @@ import { type ConnectOptions, resolveOptions } from '../../../src/client/options
 import type {
   ClusterStatus,
   MemberStatus,
+  ObservedStatus,
   ReplacedCluster,
   StreamRecord,
 } from '../../../src/proto/client/client-messages.ts';
@@ -22,6 +23,7 @@ import type {
   OperatorRequest,
   OperatorResponse,
 } from '../../../src/proto/client/operator-methods.ts';
+import { verdictOf } from '../../../src/proto/client/verdict.ts';
 import type { Entry } from '../../../src/raft/types.ts';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/replica/api.ts';
 import { LeaseManager } from '../../../src/replica/leases/lease-manager.ts';
@@ -455,7 +457,10 @@ export class MemoryCluster implements ClientDialer {
       onDeliverable: (...words) => changes.onDeliverable(...words),
       groups: (stream, _consistency, answer) => later(answer, () => machine.groups.list(stream)),
       watches: (listener) => watched.watches.of(listener),
-      status: () => this.#status(address),
+      status: () => {
+        const status = this.#status(address);
+        return { ...status, verdict: verdictOf(status) };
+      },
       isEarly: false,
       leaderless: () => this.#leaderless(),
       longOutages: 0,
@@ -508,7 +513,7 @@ export class MemoryCluster implements ClientDialer {
     return this.leader === null ? { millis: 0, lastLeader: this.lastLeader } : null;
   }
 
-  #status(address: string): ClusterStatus {
+  #status(address: string): ObservedStatus {
     this.statuses += 1;
     const all = [...this.servers.keys()];
     const names = this.joining.has(address) ? all.slice(0, 1) : all;

@@ -322,7 +322,7 @@ export class Servers {
   async untilStandby(): Promise<ClusterStatus> {
     await this.untilVoters(3);
     return this.until('a standby', ({ members }) => {
-      return members.some(({ role }) => role === 'standby');
+      return members.some(({ role, health }) => role === 'standby' && health === 'alive');
     });
   }
 

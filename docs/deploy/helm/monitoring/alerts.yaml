@@ -18,6 +18,14 @@ groups:
           summary: '{{ $labels.instance }} has no leader, so it accepts no writes.'
           hint: 'Run "quorate status". It names the servers that must come back.'
 
+      - alert: QuorateWritesFail
+        expr: quorate_writes_work == 0 and quorate_has_leader == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has a leader, but writes fail.'
+          hint: 'Run "quorate status" at this server. It says what to do.'
+
       - alert: QuorateNoFaultTolerance
         expr: quorate_fault_tolerance == 0 and quorate_is_leader == 1
         for: 5m
@@ -27,11 +35,7 @@ groups:
           hint: 'Run "quorate status". Start, repair or undrain the voters that it names, or add servers. Do not restart any other server now.'
 
       - alert: QuorateNoZoneTolerance
-        expr: >
-          quorate_zone_tolerance == 0 and quorate_is_leader == 1 and on (job, instance)
-          count by (job, instance) (count by (job, instance, zone) (
-            quorate_member_info{zone!=""} unless on (job, instance, member) quorate_member_up{role="replica"}
-          )) >= 3
+        expr: quorate_finding{kind="zones"} and on (job, instance) quorate_is_leader == 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -119,7 +123,7 @@ groups:
           hint: 'Find this name in docs/reference/limits.md.'
 
       - alert: QuorateClockOffset
-        expr: abs(quorate_member_clock_offset_seconds) > 1 and on (job, instance) quorate_is_leader == 1
+        expr: quorate_finding{kind="clock"} and on (job, instance) quorate_is_leader == 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -143,9 +147,9 @@ groups:
           hint: 'quorate status says why. After five minutes the backups may get a gap.'
 
       - alert: QuorateCertificateExpires
-        expr: quorate_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: quorate_finding{kind="certificate"}
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }}: the {{ $labels.of }} certificate expires within 14 days.'
-          hint: 'Replace it. For a client, the log of this server has its name, and "quorate cert new" makes one.'
+          summary: '{{ $labels.instance }}: a certificate expires within 14 days.'
+          hint: 'Replace the one that "quorate status" names. For a client, the log of this server has its name, and "quorate cert new" makes one.'

@@ -12,6 +12,7 @@ import type { MemberId } from '../../../raft/types.ts';
 import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
 import {
   deathText,
+  goneWord,
   hasSuccessor,
   isDead,
   isDrained,
@@ -54,7 +55,7 @@ export function evictLearner(input: PlannerInput): Plan | null {
   const name = nameOf(configuration, id);
   const stuckAfter = formatDuration(policy.stuckAfterMillis);
   let why = `has made no progress for ${stuckAfter}`;
-  if (gone !== undefined) why = `has been dead ${deathText(input, id)}`;
+  if (gone !== undefined) why = `has been ${goneWord(input, id)} ${deathText(input, id)}`;
   if (replaced !== undefined) why = `has a successor with its name, and ${why}`;
   return removing(input, [id], evictionReason(`${name} evicted: it ${why}`));
 }

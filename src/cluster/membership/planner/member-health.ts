@@ -70,6 +70,15 @@ export function isReady(input: PlannerInput, id: MemberId): boolean {
   return isEligible(input, id) && isStable(input, id);
 }
 
+/** Whether a former voter or standby that is not ready still has the role of a standby: it is down,
+ * or has shown no fault to a leader that has not watched it for long enough yet. */
+export function staysStandby(input: PlannerInput, id: MemberId, leadingForMillis: number): boolean {
+  const view = input.members.get(id);
+  if (view === undefined || isDrained(input, id)) return false;
+  if (!view.alive || isStopping(input, id) || leadingForMillis < patienceMillis) return true;
+  return isEligible(input, id) && view.healthyForMillis + patienceMillis >= leadingForMillis;
+}
+
 /** Whether a learner makes progress towards the end of the log, and could vote there. */
 export function isCatchingUp(input: PlannerInput, id: MemberId): boolean {
   const view = unreadyViewOf(input, id);
@@ -356,11 +365,17 @@ export function symptomsOf(input: PlannerInput, id: MemberId): string | null {
   const view = input.members.get(id);
   if (view === undefined) return null;
   const name = nameOf(input.configuration, id);
-  if (isDead(input, id)) return `${name} is dead: ${witnesses(view)}`;
+  if (isDead(input, id)) return `${name} is ${goneWord(input, id)}: ${witnesses(view)}`;
   const problem = problemText(input, id);
   if (problem !== null) return `${name} ${problem}`;
   if (view.alive && !saysGone(view) && view.update !== 'suspect') return null;
-  return `${name} is not declared dead yet: ${witnesses(view)}`;
+  const state = view.update === 'left' ? 'stopped' : 'not declared dead yet';
+  return `${name} is ${state}: ${witnesses(view)}`;
+}
+
+/** What operators read for a member that the rules treat as dead. */
+export function goneWord(input: PlannerInput, id: MemberId): 'stopped' | 'dead' {
+  return input.members.get(id)?.update === 'left' ? 'stopped' : 'dead';
 }
 
 /** A phrase that says for how long a member has been dead, and what the leader and gossip
@@ -375,7 +390,7 @@ export function witnesses(view: MemberView): string {
   const contact = view.alive ? 'answers the leader' : `silent for ${seconds(view.silentForMillis)}`;
   if (view.update === 'unknown') return `${contact}, and gossip has no information about it`;
   const since = saysGone(view) ? ` for ${seconds(view.deadForMillis)}` : '';
-  return `${contact}, and gossip says ${view.update}${since}`;
+  return `${contact}, and gossip says ${view.update.replace('left', 'stopped')}${since}`;
 }
 
 function seconds(millis: number): string {

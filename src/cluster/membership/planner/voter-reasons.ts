@@ -8,6 +8,7 @@ import { toleranceText } from '../../../proto/client/tolerance-text.ts';
 import type { MemberChange, MemberId } from '../../../raft/types.ts';
 import {
   deathText,
+  goneWord,
   hasSuccessor,
   isDead,
   isDrained,
@@ -35,7 +36,7 @@ const wishTexts = { stay: null, noVote: 'is stopping', leave: 'is leaving' } as 
 /** Why a voter cannot be counted on, as a phrase that follows its name; null: it can be counted
  * on. */
 export function failureOf(input: PlannerInput, id: MemberId): string | null {
-  if (isDead(input, id)) return `has been dead ${deathText(input, id)}`;
+  if (isDead(input, id)) return `has been ${goneWord(input, id)} ${deathText(input, id)}`;
   if (isDrained(input, id)) return 'is drained';
   if (isReplica(input, id)) return 'is a read replica';
   return problemText(input, id) ?? wishTexts[wishOf(input, id)];
@@ -106,7 +107,7 @@ function swapText(input: PlannerInput, id: MemberId, successor: MemberId, best: 
   if (isDead(input, id)) {
     const isWiped = hasSuccessor(input, id);
     const never = isWiped ? '; its machine returned with an empty data directory' : '';
-    return `${swap}: dead ${deathText(input, id)}${never}`;
+    return `${swap}: ${goneWord(input, id)} ${deathText(input, id)}${never}`;
   }
   const failure = failureOf(input, id);
   return failure === null ? `${swap}, so that ${gainOf(input, best)}` : `${swap}: it ${failure}`;

@@ -8,6 +8,7 @@ import type { WhyReport } from '../../../proto/client/client-messages.ts';
 import type { MemberId } from '../../../raft/types.ts';
 import { obstacleText } from './leadership.ts';
 import {
+  goneWord,
   isDead,
   isDrained,
   isReady,
@@ -77,7 +78,7 @@ function voterLines(input: PlannerInput, id: MemberId): readonly string[] {
   if (votersOutgoing.length > 0 && !votersOutgoing.includes(id)) {
     return ['it gets its vote with the change in progress'];
   }
-  if (isDead(input, id)) return ['it has a vote, and is dead', nextStep(input)];
+  if (isDead(input, id)) return [`it has a vote, and is ${goneWord(input, id)}`, nextStep(input)];
   if (isDrained(input, id) || isReplica(input, id) || problemText(input, id) !== null) {
     const it = isReplica(input, id) ? 'it is a read replica, but' : 'it';
     return [`${it} has a vote, which a standby should take`, nextStep(input)];
@@ -97,7 +98,7 @@ function learnerLines(input: PlannerInput, id: MemberId): readonly string[] {
   if (isReady(input, id)) return ['it is ready to vote', nextStep(input)];
   if (isDead(input, id)) {
     const after = formatDuration(input.policy.shrinkAfterMillis);
-    return [`it is dead, and is evicted after ${after}`];
+    return [`it is ${goneWord(input, id)}, and is evicted after ${after}`];
   }
   const lines: string[] = [];
   const { policy, lastIndex } = input;

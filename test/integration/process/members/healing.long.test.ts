@@ -26,11 +26,14 @@ test('a dead voter is swapped for the standby, and comes back as a standby', asy
     const healed = await servers.until('the swap', (status) => {
       return voters(status).length === 3 && !voters(status).includes(victim.name);
     });
-    assert.is(healed.members.length, 4, 'the dead one is a learner');
+    assert.is(healed.members.length, 4, 'the dead one stays a member');
     await client.append('after');
     await servers.start(victim);
     await servers.until('its return', (status) =>
-      status.members.some(({ name, role }) => name === victim.name && role === 'standby'),
+      status.members.some(
+        ({ name, role, health }) =>
+          name === victim.name && role === 'standby' && health === 'alive',
+      ),
     );
     assert.equal(await recordsAt(victim.address), ['before', 'after']);
   } finally {

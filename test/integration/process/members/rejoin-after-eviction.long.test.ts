@@ -52,7 +52,10 @@ test('a founder that was evicted joins again without PEERS, and creates nothing'
     await victim.stop();
     const from = victim.lines.length;
     await servers.start(victim, { peers: [] });
-    await servers.until('its restart', (seen) => memberOf(seen, victim)?.role === 'standby');
+    await servers.until('its restart', (seen) => {
+      const { role, health } = memberOf(seen, victim) ?? {};
+      return role === 'standby' && health === 'alive';
+    });
     assert.not.ok(victim.lines.slice(from).some(({ msg }) => msg === 'asking to join'));
     assert.ok(victim.isRunning);
   } finally {

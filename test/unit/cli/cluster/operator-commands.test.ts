@@ -12,15 +12,17 @@ import {
   unknownServer,
   whyText,
 } from '../../../../src/cli/cluster/operator-commands.ts';
-import { membersText, statusText } from '../../../../src/cli/cluster/status-text.ts';
+import { membersText, statusText as textOf } from '../../../../src/cli/cluster/status-text.ts';
 import { type Watched, watchedMembers, watchedStatus } from '../../../../src/cli/cluster/watch.ts';
 import { describeError, exitCodeOf, exitCodes } from '../../../../src/cli/common/error-text.ts';
 import type {
   ClusterStatus,
   MemberStatus,
+  ObservedStatus,
   PlanReport,
 } from '../../../../src/proto/client/client-messages.ts';
 import { toleranceText } from '../../../../src/proto/client/tolerance-text.ts';
+import { verdictOf } from '../../../../src/proto/client/verdict.ts';
 
 function linesOf(watched: Watched, before: ClusterStatus | null, status: ClusterStatus) {
   return watched.changes(before, status).map(({ line }) => line);
@@ -180,7 +182,14 @@ function member(name: string, more: Partial<MemberStatus> = {}): MemberStatus {
   };
 }
 
-const calm: ClusterStatus = {
+/** A status with the verdict that its server would give. */
+function judged(status: ObservedStatus): ClusterStatus {
+  return { ...status, verdict: verdictOf(status, [], Date.now()) };
+}
+
+const statusText = (status: ObservedStatus) => textOf(judged(status));
+
+const calm = judged({
   cluster: 'c',
   clusterId: 'aa',
   version: '1',
@@ -210,10 +219,10 @@ const calm: ClusterStatus = {
     clients: 0,
     scrub: null,
   },
-};
+});
 
 /** As `calm`, seen by s2, which has lost the others. */
-const lost: ClusterStatus = {
+const lost = judged({
   ...calm,
   leader: null,
   faultTolerance: 0,
@@ -234,7 +243,7 @@ const lost: ClusterStatus = {
     clients: 0,
     scrub: null,
   },
-};
+});
 
 test('status without a leader: since when, who led last, who is silent for how long', async () => {
   const text = await statusText(lost);
@@ -243,7 +252,9 @@ test('status without a leader: since when, who led last, who is silent for how l
   const waits = 's1 or s3 to answer (1 of 3 voters reachable: no writes until then)';
   assert.ok(text.includes(`\nwaiting for  ${waits}\n`), text);
   assert.match(text, /^ALARM {8}the disk is full \(ENOSPC\): free some space$/m);
-  assert.not.match(await statusText(calm), /ALARM/);
+  const advice = /ALARM no majority .*: start s1 and s3, .* gone for good, .*force-new-cluster/;
+  assert.match(text.replace(/\s+/g, ' '), advice);
+  assert.not.match(await statusText(calm), /ALARM|WARNING|note/);
   assert.match(text, /^s1 .* dead, 12 s /m);
   assert.match(text, /^s2 .* alive /m);
   assert.match(text, /^s3 .* unknown( {2,}-)?$/m);
@@ -259,32 +270,38 @@ test('status first says whether the cluster is healthy, and whether writes work'
     members: [member('s1'), member('s2', more), member('s3', s3)],
   });
   const [works, fails] = ['degraded, writes work:', 'unavailable, writes fail:'];
-  const alarm = { ...calm.self, alarm: 'writes that add data are rejected' };
+  const alarm = { ...calm.self, alarm: 'the data is near its limit' };
   const rows: readonly (readonly [Partial<ClusterStatus>, string])[] = [
     [{}, 'healthy, tolerates 1 more failure'],
-    [
-      { members: [member('s1')], faultTolerance: 0 },
-      'healthy, tolerates 0 more failures: 3 servers tolerate one',
-    ],
-    [{ backup: { shippers: [], error: 'denied' } as never }, `${works} backups fail (ALARM)`],
-    [s2({ drained: true, health: 'left' }), `${works} s2 is drained`],
-    [s2({ health: 'dead', problem: 'crashing' }), `${works} s2 keeps crashing`],
+    [{ members: [member('s1')], faultTolerance: 0 }, 'healthy, writes work'],
+    [{ members: [member('s1'), member('s2')], faultTolerance: 0 }, 'healthy, writes work'],
+    [{ backup: { shippers: [], error: 'denied' } as never }, `${works} backups fail`],
+    [s2({ drained: true }), `${works} s2 is drained`],
+    [s2({ drained: true, health: 'left' }), `${works} s2 is stopped`],
+    [s2({ problem: 'crashing' }), `${works} s2 keeps crashing`],
     [s2({ problem: 'behind' }), `${works} s2 does not keep up`],
     [s2({ health: 'dead', problem: 'behind' }), `${works} s2 does not answer`],
+    [s2({ health: 'unknown', disk: 'full' }), `${works} s2 has not been heard from`],
     [s2({ disk: 'full', problem: 'full' }), `${works} s2 has a full disk`],
-    [s2({ disk: 'full' }, { health: 'left' }), `${fails} s2 has a full disk, s3 is stopped`],
+    [
+      s2({ disk: 'failed' }, { disk: 'failed' }),
+      `${works} s2 has damaged files, s3 has damaged files`,
+    ],
+    [
+      s2({ disk: 'full' }, { health: 'left' }),
+      `${fails} no majority of the voters can store writes, s2 has a full disk, s3 is stopped`,
+    ],
     [
       { members: [member('s1', { disk: 'full' }), member('s2'), member('s3')] },
-      `${fails} s1 has a full disk`,
+      `${fails} the leader cannot store writes, s1 has a full disk`,
     ],
-    [{ self: alarm }, 'degraded: s1 needs attention (ALARM)'],
-    [{ self: alarm, ...s2({ health: 'dead' }) }, 'degraded: s2 does not answer'],
+    [{ self: alarm }, `${works} s1 needs attention`],
     [{ leader: null }, `${fails} this server knows no leader`],
     [{ members: [] }, 'starting: this server is not in a cluster yet'],
   ];
   for (const [change, expected] of rows) {
     const text = await statusText({ ...calm, ...change });
-    assert.is(text.split('\n')[0], `health       ${expected}`);
+    assert.is(text.replace(/\n {13}/g, ' ').split('\n')[0], `health       ${expected}`);
   }
 });
 
@@ -325,7 +342,7 @@ test('continuous backups are shown if there are some, and their failure is an al
   const failing = { ageMillis: null, server: null, shippers: ['s1', 's2'], error: 'Denied' };
   const bad = await statusText({ ...calm, backup: failing });
   assert.match(bad, /^backups +no full one yet$/m);
-  assert.match(bad, /^ALARM +backups fail on s1: Denied$/m);
+  assert.match(bad, /^ALARM +backups fail on s1: Denied\. Check backup-to/m);
 });
 
 test('status fits into 80 columns, and loses nothing but addresses', async () => {

@@ -26,6 +26,7 @@ class Stage {
   links: VoterLinks = { majorityMillis: null, unlinkedVoters: 0, unlinked: [] };
   readonly membership = {
     standbys: () => this.ids,
+    hasLearners: true,
     isLeading: true,
     unhealthy: () => this.unhealthy,
   };
@@ -53,6 +54,7 @@ class Stage {
       membership: this.membership,
       roundTrips: { links: () => this.links },
       durableTerm: 3,
+      stoppage: undefined,
     };
     this.report = new SelfReport({
       clock,

@@ -10,7 +10,7 @@ import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.t
 import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
 import type { Control } from '../../../../src/cluster/operator/control.ts';
 import { Operator } from '../../../../src/cluster/operator/operator.ts';
-import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.ts';
+import type { MemberStatus, ObservedStatus } from '../../../../src/proto/client/client-messages.ts';
 import type {
   OperatorRequest,
   OperatorResponse,
@@ -35,7 +35,7 @@ class Stage {
   catchUp = (): void => {};
   hasLeader = true;
   isMember = true;
-  leaderless: ClusterStatus['self']['leaderless'] = null;
+  leaderless: ObservedStatus['self']['leaderless'] = null;
   /** Happens between checking a policy and applying it, once for each entry. */
   readonly others: string[] = [];
 
@@ -109,7 +109,7 @@ function member(name: string, memberId: number, silentMillis: number | null): Me
 
 const waitingFor = 's2 or s3 to answer (1 of 3 voters reachable: no writes until then)';
 
-const status: ClusterStatus = {
+const status: ObservedStatus = {
   cluster: 'c',
   clusterId: 'aa',
   version: '1',

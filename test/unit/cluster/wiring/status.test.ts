@@ -9,13 +9,13 @@ import { durationText } from '../../../../src/base/text/units.ts';
 import type { ClusterReplica } from '../../../../src/cluster/membership/membership-runner.ts';
 import { clusterStatus, type StatusSources } from '../../../../src/cluster/wiring/status.ts';
 import type {
-  ClusterStatus,
+  ObservedStatus,
   SnapshotOnItsWay,
 } from '../../../../src/proto/client/client-messages.ts';
 import type { Configuration } from '../../../../src/raft/types.ts';
 import type { ScrubReport } from '../../../../src/replica/health/scrub-report.ts';
 import type { Peers } from '../../../../src/replica/links/peers.ts';
-import type { MemberRecord, Standbys } from '../../../../src/transport/messages/member-record.ts';
+import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
 import { configurationOf } from '../../../support/state/fixtures.ts';
 import { noGossip } from '../no-gossip.ts';
 
@@ -50,7 +50,7 @@ function statusOf(
   self = 'p1',
   gossip: HealthAndRecords = unheard,
   leads: Leads = { leader: 0, standbys: [] },
-): ClusterStatus {
+): ObservedStatus {
   const peers = {
     recentHandshakes: () => [],
     self: { clusterName: 'c', version: '1', name: self.replace('p', 'n') },
@@ -244,30 +244,6 @@ test('a snapshot on its way is told by who sends it and by who gets it', () => {
   assert.equal(shown('p1', { orders: new Map([[3, snapshot]]) }), [null, null, 43]);
   assert.equal(shown('p3', { incoming: snapshot }), [null, null, 43]);
   assert.equal(shown('p2', {}), [null, null, null]);
-});
-
-test('who is a standby is told by the leader, and elsewhere by what the leader says', () => {
-  const reported = { term: 3, ids: [2, 5, 9] };
-  // [what, the asked server, who leads, what the leader's record says, roles of members 4 to 6]
-  const rows: readonly (readonly [string, string, number, Standbys | null, string])[] = [
-    ['the leader by itself', 'p1', 1, reported, 'standby learner learner'],
-    ['a follower by the record', 'p2', 1, reported, 'learner standby learner'],
-    ['a standby too', 'p5', 1, reported, 'learner standby learner'],
-    ['nobody stands by', 'p2', 1, null, 'learner learner learner'],
-    ['it led in another term', 'p2', 1, { ...reported, term: 2 }, 'learner learner learner'],
-    ['another one leads', 'p2', 3, reported, 'learner learner learner'],
-    ['there is no leader', 'p2', 0, reported, 'learner learner learner'],
-  ];
-  for (const [what, self, leader, standbys, expected] of rows) {
-    const record = (peer: string) =>
-      (peer === 'p1' ? { standbys } : null) as unknown as MemberRecord | null;
-    const leads = { leader, standbys: leader === 1 && self === 'p1' ? [4] : [] };
-    const configuration = configurationOf([1, 2, 3], [4, 5, 6]);
-    const { members } = statusOf(configuration, {}, self, { ...unheard, record }, leads);
-    const roles = members.map(({ role }) => role);
-    assert.equal(roles.slice(0, 3), ['voter', 'voter', 'voter'], what);
-    assert.is(roles.slice(3).join(' '), expected, what);
-  }
 });
 
 /** Gossip to which all members are alive. Their records are in the order of their ids. */

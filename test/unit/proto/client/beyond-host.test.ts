@@ -10,12 +10,16 @@ import {
   errorForRemote,
   statusForRemote,
 } from '../../../../src/proto/client/remote-view.ts';
+import { secondCluster } from '../../../../src/proto/client/verdict.ts';
 import { controlForRemote } from '../../../../src/transport/messages/control-codec.ts';
 
 const addresses = ['10.0.0.1:5', '127.0.0.1:5', '127.0.1.1:5', '[::1]:5', 'localhost:5', 'db1:5'];
 const reported = ['10.0.0.1:5', 'db1:5'];
 const error = { code: 'NOT_LEADER', message: 'm', leader: { name: 's', addresses } } as const;
-const status = { members: [{ addresses }], otherClusters: [{ addresses }] };
+const status = {
+  members: [{ addresses }],
+  otherClusters: [{ clusterId: 'c', addresses: addresses.slice(1) }],
+};
 
 test('loopback addresses, by number or by name, are left out', () => {
   assert.equal(addressesForRemote(addresses), reported);
@@ -23,6 +27,7 @@ test('loopback addresses, by number or by name, are left out', () => {
 });
 
 test('so they are in every message that has addresses', () => {
+  const verdict = { findings: status.otherClusters.map((one) => secondCluster(one as never)) };
   const sent: unknown[] = [
     errorForRemote(error),
     controlForRemote({ type: 'peers', peers: [{ peerId: 'p', addresses }] }),
@@ -35,7 +40,7 @@ test('so they are in every message that has addresses', () => {
       isSigned: false,
       sees: [{ peerId: 'p', incarnation: 'i', addresses }],
     }),
-    statusForRemote(status as unknown as ClusterStatus),
+    statusForRemote({ ...status, verdict } as unknown as ClusterStatus),
   ];
   for (const message of sent) {
     const text = JSON.stringify(message);
