@@ -45,7 +45,8 @@ export function installedAddon(from: string, load = loadAddon): string {
   if (directory === null) {
     const message =
       `the storage engine ${name} is missing; install Quorate with its optional dependencies, ` +
-      'on Linux or macOS for x64 or arm64';
+      'on Linux or macOS for x64 or arm64; if you bundle or trace your program, deploy ' +
+      'node_modules/@lmdb with it';
     throw new QuorateError('DISK_FAILED', message);
   }
   const version = versionIn(directory);
