@@ -18,6 +18,7 @@ import { OperatorCalls } from './calls/operator-calls.ts';
 import { renew } from './calls/renewals.ts';
 import { StreamCalls } from './calls/stream-calls.ts';
 import type { ClientCore } from './core.ts';
+import { ReplicatedState } from './machine/replicated-state.ts';
 
 /** The public methods of a class. */
 type Methods<Calls> = Pick<Calls, keyof Calls>;
@@ -96,6 +97,12 @@ export function createClient(core: ClientCore): Client {
     if (closing !== null) await closing;
     await core.end(keeper.end());
     await Promise.all([...running].map((part) => part.ended));
+  };
+  // Other programs reach the owner of a shard through its server, so no shard outlasts the server.
+  // A program that has stopped the server itself may still have work for the other servers.
+  core.onServerEnded = (isOnRequest) => {
+    if (!isOnRequest) return void close();
+    for (const part of running) if (!(part instanceof ReplicatedState)) void part.stop();
   };
   return {
     ...methodsOf(streams),

@@ -47,6 +47,7 @@ export async function connect(options?: ConnectOptions | string): Promise<Client
   const dialer = server?.dialer() ?? dialerWith(secret, tls, allowsOpen);
   const deps = {
     login,
+    serverEnd: server?.ended,
     dialer: login === undefined || cleartextPasswords ? dialer : onlyPrivate(dialer),
     clock: backgroundClock,
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
@@ -74,6 +75,7 @@ export async function connectWith(
         await core.end();
         throw error;
       });
+    void deps.serverEnd?.then(teller(new WeakRef(core)));
     return client;
   }
   const where = settings.targets.join(', ');
@@ -82,6 +84,12 @@ export async function connectWith(
     core.rejection ?? core.link.unserved(`no server answered at ${where} within ${limit}`);
   await core.end();
   throw signal?.aborted ? abortReason(signal) : error;
+}
+
+/** Makes the function that tells a client of its server's end. The reference is weak, or a server
+ * would keep all its closed clients in memory. */
+function teller(core: WeakRef<ClientCore>) {
+  return ({ reason }: { reason: string }) => core.deref()?.onServerEnded(reason === 'stopped');
 }
 
 function loginOf(user?: string, password?: string, token?: string): Login | undefined {

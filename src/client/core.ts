@@ -17,7 +17,7 @@ import { Requests } from './connection/requests.ts';
 import { Targets } from './connection/search.ts';
 import { ServerChoice } from './connection/server-choice.ts';
 import { Session } from './connection/session.ts';
-import type { ClientSettings } from './options.ts';
+import type { ClientSettings, LocalServer } from './options.ts';
 import type { Reader } from './readers/reader.ts';
 import { Watches } from './readers/watch.ts';
 import { AbortWatch } from './support/abort.ts';
@@ -34,6 +34,8 @@ const revokeMillis = 1000;
 /** What a client works with. */
 export interface ClientDeps {
   readonly dialer: ClientDialer;
+  /** @default the client has no server in its process */
+  readonly serverEnd?: LocalServer['ended'] | undefined;
   /** @default the client does not log in */
   readonly login?: Login | undefined;
   readonly clock: Clock;
@@ -66,6 +68,8 @@ export class ClientCore {
   readonly serverChoice: ServerChoice;
   /** Called when the client has moved to another cluster, before it sends any request there. */
   onMoved: (move: ClusterMove) => void = () => {};
+  /** Called when the server of the option `server` has ended. */
+  onServerEnded: (isOnRequest: boolean) => void = () => {};
   readonly #deps: ClientDeps;
   readonly #awaited: (isAwaited: boolean) => void;
   #second: ClientCore | null = null;

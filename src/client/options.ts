@@ -28,6 +28,8 @@ export interface LocalServer {
   readonly addresses: readonly string[];
   /** Returns a dialer that reaches this server without a socket, and other servers by network. */
   dialer(): ClientDialer;
+  /** Resolves when it has ended. The reason is `stopped` if its program has asked for that. */
+  readonly ended?: Promise<{ readonly reason: string }>;
 }
 
 /** Certificates and a private key, as PEM. */
@@ -56,8 +58,9 @@ export interface ConnectOptions {
    * @default `server`; else the servers in the environment variable QUORATE_TARGETS; else ports
    * 5555 to 5557 of this machine, where `quorate dev` starts its servers */
   readonly targets?: readonly string[];
-  /** A server of this process. The client needs no socket and no `secret` for it. If it stops, the
-   * client uses the other servers of its cluster. @default none */
+  /** A server of this process. The client needs no socket and no `secret` for it. After
+   * `server.stop()`, the client gives up its shards, and uses the other servers of the cluster. If
+   * the server ends in another way, the client closes. @default none */
   readonly server?: LocalServer;
   /** The id of the cluster to use, or its beginning. Servers of other clusters are rejected, except
    * those of a cluster that replaced it. `any` accepts every cluster. @default null: the cluster of

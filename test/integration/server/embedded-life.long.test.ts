@@ -23,6 +23,7 @@ import {
 } from '../../../src/storage/directory/directory-files.ts';
 import { promised } from '../../../src/storage/disk/disk-errors.ts';
 import { AuthClient } from '../../support/etcd/auth-client.ts';
+import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 
@@ -194,6 +195,29 @@ test('the writes of a local client continue at another server, each applied once
   await Promise.all(writers);
   assert.is(await client.add('sum', 0), count);
   assert.is(client.address, voter.addresses[0]);
+});
+
+test("a local client's shards end with its server, and it closes if that was removed", async () => {
+  await using voter = await serve('shards-1');
+  await using stays = await connect({ server: voter });
+  const rooms = stays.shards('rooms', { count: 2, value: 'stays' }, () => {});
+  const owns = (count: number) =>
+    eventually(`the first client owns ${count} shards`, async () => {
+      const owners = rooms.owners();
+      return owners.every(Boolean) && owners.filter((one) => one?.isMine).length === count;
+    });
+  for (const end of ['stopped', 'removed']) {
+    await using own = await serve(end, { id: end, peers: voter.addresses, role: 'replica' });
+    await own.ready(soon());
+    await using client = await connect({ server: own });
+    client.shards('rooms', { count: 2, value: end, ttlMillis: 600_000 }, () => {});
+    await owns(1);
+    await (end === 'stopped' ? own.stop() : stays.leave(end));
+    assert.is((await own.ended).reason, end);
+    await owns(2);
+    const outcome = await client.get('none', { timeoutMillis: 60_000 }).catch(({ code }) => code);
+    assert.is(outcome, end === 'stopped' ? null : 'STOPPING');
+  }
 });
 
 test('a local client remains root when authentication is turned on', async () => {
