@@ -44,6 +44,7 @@ import { actions, logged } from './action-log.ts';
 import { Backups, type SaveBackup } from './backups.ts';
 import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.ts';
 import { EventStreams } from './event-streams.ts';
+import { fleetQueries } from './fleet-queries.ts';
 import { leaseQueries } from './lease-queries.ts';
 import { LoadHistory, sampleMillis } from './load-history.ts';
 import { type PageFile, securityHeaders, sendFile } from './responses.ts';
@@ -294,6 +295,7 @@ export class ConsoleFront implements Front {
     return serviceOf(guard, ConsoleDefinition, {
       ...consoleMethods(deps, this.#ask as MemberCalls),
       ...leaseQueries(deps),
+      ...fleetQueries(deps),
       signIn: {
         rule: 'anyone',
         handle: ({ ticket }, call) => {

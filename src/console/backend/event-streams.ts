@@ -54,6 +54,7 @@ const timed: ReadonlySet<string> = new Set([
   'getTimeline',
   'plan',
   'getBackupProgress',
+  'getFleet',
   'getLease',
   'getLeases',
   'top',

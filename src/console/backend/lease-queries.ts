@@ -1,5 +1,5 @@
 /**
- * Answers the console's queries about leases, locks, elections and shards.
+ * Answers the console's queries about leases, locks and elections.
  *
  * Invariant: a queue has the same keys in the same order as for the clients that wait in it. That
  * includes a key without a lease, which holds the lock until it is deleted.
@@ -13,12 +13,11 @@ import { unlessThrown } from '../../base/errors.ts';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
 import { byteText, fromUtf8Text, textBytes } from '../../base/text/byte-text.ts';
 import { excerpt, finderOf } from '../../base/text/excerpts.ts';
-import { parseShardKey, shardsPrefix } from '../../proto/client/shard-keys.ts';
+import { parseShardKey } from '../../proto/client/shard-keys.ts';
 import type {
   Leases_Lease,
   Locks_Queue,
   NamesRequest,
-  Shards_Owner,
 } from '../../proto/generated/quorate/console/v1/console.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
 
@@ -29,7 +28,7 @@ const keysListedMax = 3;
 
 /** The most leases and keys that are searched for the queues of locks and elections. Long keys
  * count as several. */
-const searchedMax = 100_000;
+export const searchedMax = 100_000;
 
 /** The waiters that are shown for each queue. A page with few queues shows up to `waitersMax` in
  * all, so that a search reaches every holder of a semaphore. */
@@ -38,9 +37,6 @@ const waitersMax = 2000;
 
 /** The most bytes that are shown of the value by which a client describes itself. */
 const valueBytesMax = 200;
-
-/** A page of shards ends with the set in which it reaches this many keys. */
-const shardKeysMax = 10_000;
 
 /** Matches a key in the queue of one of Quorate's own locks and elections. The groups are the kind,
  * the name, and the number of holders. */
@@ -56,7 +52,6 @@ export function leaseQueries(deps: QueryDeps) {
     }),
 
     getLocks: browsing(deps, 'root', (request, view) => locksOf(deps, request, view)),
-    getShards: browsing(deps, 'root', shardsOf),
   } satisfies ConsoleMethods;
 }
 
@@ -83,7 +78,7 @@ interface Found {
 }
 
 /** Yields the keys of a range, and lets the server work between. */
-async function* keysIn(view: View, slices: Slices, from: string, end: string | null) {
+export async function* keysIn(view: View, slices: Slices, from: string, end: string | null) {
   for (let next: string | null = from; next !== null;) {
     const { reader } = view.state.keyChanges;
     const start: string = next;
@@ -106,6 +101,8 @@ async function* keysIn(view: View, slices: Slices, from: string, end: string | n
 interface Queue extends LockQueue {
   readonly kind: string;
   readonly name: string;
+  /** The values by which its clients describe themselves, as far as they were read. */
+  readonly clients: string[];
 }
 
 /** The queues that were found, by an id that sorts as their names do. */
@@ -115,14 +112,15 @@ type Queues = Map<string, Queue>;
 async function findOwnQueues(view: View, slices: Slices, queues: Queues): Promise<boolean> {
   let left = searchedMax;
   for (const kind of ['lock', 'election'] as const) {
-    for await (const { key } of keysIn(view, slices, `${kind}/`, `${kind}0`)) {
+    for await (const { key, value } of keysIn(view, slices, `${kind}/`, `${kind}0`)) {
       left -= 1 + (key.length >>> 8);
       if (left <= 0) return false;
       const [, , name, holders = '1'] = ownWaiter.exec(key) ?? [];
       const id = `${name}\0${kind} ${holders}`;
+      queues.get(id)?.clients.push(value);
       if (name === undefined || queues.has(id)) continue;
       const queue = unlessThrown(() => queueOf(kind, fromUtf8Text(name), Number(holders)));
-      if (queue) queues.set(id, { ...queue, kind, name });
+      if (queue) queues.set(id, { ...queue, kind, name, clients: [value] });
     }
   }
   return true;
@@ -154,7 +152,7 @@ function addEtcdQueue(queues: Queues, key: string, lease: LeaseId): void {
   const suffix = etcdSuffixOf(lease);
   if (!key.endsWith(suffix) || parseShardKey(key) !== null) return;
   const name = key.slice(0, -suffix.length);
-  queues.set(`${name}\0etcd`, { ...etcdQueueOf(textBytes(name)), kind: 'etcd', name });
+  queues.set(`${name}\0etcd`, { ...etcdQueueOf(textBytes(name)), kind: 'etcd', name, clients: [] });
 }
 
 async function locksOf({ load }: QueryDeps, request: NamesRequest, view: View) {
@@ -163,7 +161,8 @@ async function locksOf({ load }: QueryDeps, request: NamesRequest, view: View) {
   const queues: Queues = new Map();
   const hasOwn = await findOwnQueues(view, slices, queues);
   const isComplete = (await findEtcdQueues(view, slices, queues)) && hasOwn;
-  const ids = [...queues].flatMap(([id, { name }]) => (id >= from && find(name) >= 0 ? id : []));
+  const matches = ({ name, clients }: Queue) => [name, ...clients].some((one) => find(one) >= 0);
+  const ids = [...queues].flatMap(([id, queue]) => (id >= from && matches(queue) ? id : []));
   const [rows, next] = [[] as Locks_Queue[], ids.sort()[rowsMax]];
   let left = searchedMax;
   for (const id of ids.slice(0, rowsMax)) {
@@ -187,32 +186,4 @@ async function locksOf({ load }: QueryDeps, request: NamesRequest, view: View) {
       rows.push({ kind, name: view.copy(name), holders, length: all.length, waiters });
   }
   return { queues: rows, isComplete, next: next === undefined ? null : view.copy(next) };
-}
-
-async function shardsOf(request: NamesRequest, view: View) {
-  const [find, from] = [finderOf(nameOf(request.text)), nameOf(request.from)];
-  type Owner = Omit<Shards_Owner, 'shards'> & { readonly shards: number[] };
-  const sets = new Map<string, { count: number; readonly owners: Map<LeaseId, Owner> }>();
-  const range = [from || shardsPrefix, `${shardsPrefix.slice(0, -1)}0`] as const;
-  let [left, next] = [shardKeysMax, null as Uint8Array | null];
-  for await (const { key, value, lease } of keysIn(view, new Slices(view.clock), ...range)) {
-    const part = parseShardKey(key);
-    const isOver = --left < 0 || sets.size >= rowsMax;
-    if (isOver && !sets.has(part?.name ?? '')) {
-      next = view.copy(key);
-      break;
-    }
-    if (part === null || find(part.name) < 0) continue;
-    const set = sets.getOrInsertComputed(part.name, () => ({ count: 0, owners: new Map() }));
-    // The keys of participants sort before those of shards, so the first key of a lease names it.
-    const named = () => ({ key: view.copy(key), value: view.copy(value), lease: String(lease) });
-    const owner = set.owners.get(lease) ?? { ...named(), isLeaving: false, shards: [] };
-    set.owners.set(lease, part.kind === 'leaving' ? { ...owner, isLeaving: true } : owner);
-    if (part.kind === 'shard') owner.shards.push(part.shard);
-    else set.count = part.count;
-  }
-  const rows = [...sets].map(([name, { count, owners }]) => {
-    return { name: view.copy(name), count, owners: [...owners.values()] };
-  });
-  return { sets: rows, next };
 }

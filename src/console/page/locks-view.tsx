@@ -1,5 +1,5 @@
 /**
- * The view of locks, elections, shards and leases: who holds them, who waits, and since when.
+ * The view of locks, elections and leases: who holds them, who waits, and since when.
  */
 
 import type { VNode } from 'preact';
@@ -20,7 +20,7 @@ import {
 } from './parts.tsx';
 import { href, useRoute } from './route.ts';
 import { call, type ResponseOf, useLive } from './server.ts';
-import { counted, duration, number, roughly, runs, shown } from './text.ts';
+import { counted, duration, number, roughly, shown } from './text.ts';
 
 type Locks = ResponseOf<'getLocks'>;
 type Waiter = Locks['queues'][number]['waiters'][number];
@@ -30,60 +30,27 @@ const idOf = (lease: string): string => formatLeaseId(BigInt(lease));
 
 /** The console's view of locks, elections and leases. */
 export function LocksView(): VNode {
-  const { q = '', from = '', shards: set = '', lease = '' } = useRoute().params;
+  const { q = '', from = '', lease = '' } = useRoute().params;
   const [after = 0] = leaseIdsMeantBy(lease);
   const locks = useLive('getLocks', { text: textBytes(q), from: textBytes(from) });
-  const shards = useLive('getShards', { text: textBytes(q), from: textBytes(set) }).value;
   const leases = useLive('getLeases', { lease: String(after) });
   const count = <span class="muted">{leases.value && counted(leases.value.count, 'lease')}</span>;
   return (
     <>
       <Headline title="Locks, elections and leases">
-        Who holds them, who waits, and since when.
+        Who holds them, who waits, and since when. Shards are in{' '}
+        <a href={href('fleet', { q })}>Fleet</a>.
       </Headline>
       <div class="toolbar">
-        <SearchField label="Name of a lock, an election or shards" />
+        <SearchField label="Name or holder of a lock or an election" />
       </div>
       <Card title="Locks and elections">
         <Answer to={locks}>{(page) => <Queues {...page} />}</Answer>
       </Card>
-      {shards && (shards.sets.length > 0 || shards.next !== null || set !== '') && (
-        <Card title="Shards">
-          {shards.sets.map((one) => (
-            <ShardSet key={one.name} {...one} />
-          ))}
-          <Pages param="shards" next={shards.next} noun="shards" />
-        </Card>
-      )}
       <Card title="Leases" aside={count}>
         <Answer to={leases}>{(part) => <LeaseList {...part} />}</Answer>
       </Card>
     </>
-  );
-}
-
-function ShardSet({ name, count, owners }: ResponseOf<'getShards'>['sets'][number]): VNode {
-  const free = count - owners.reduce((sum, { shards }) => sum + shards.length, 0);
-  return (
-    <div class="entry">
-      <h3>
-        <span class="mono">{shown(name)}</span> <Badge>{counted(count, 'shard')}</Badge>{' '}
-        {free > 0 && <Badge tone="warn">{number(free)} without an owner</Badge>}
-      </h3>
-      <Table label={`Owners of ${shown(name)}`} heads={['Owner', 'Count>', 'Shards', 'Lease']}>
-        {owners.map((owner) => (
-          <tr key={owner.lease}>
-            <th scope="row" class="mono">
-              <a href={href('keys', { key: owner.key })}>{whoOf(owner)}</a>{' '}
-              {owner.isLeaving && <Badge>leaving</Badge>}
-            </th>
-            <td class="number">{number(owner.shards.length)}</td>
-            <td class="wrap">{runs(owner.shards.toSorted((a, b) => a - b)) || '–'}</td>
-            <td class="mono">{idOf(owner.lease)}</td>
-          </tr>
-        ))}
-      </Table>
-    </div>
   );
 }
 
@@ -154,9 +121,9 @@ function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]
   );
 }
 
-/** Describes the holder or waiter of a lock by its value, or by its lease, because etcd's clients
- * give a lock no value. */
-function whoOf({ key, value, lease }: Pick<Waiter, 'key' | 'value' | 'lease'>): string {
+/** Describes the holder or waiter of a lock or a shard by its value, or by its lease, because
+ * etcd's clients give a lock no value. */
+export function whoOf({ key, value, lease }: Pick<Waiter, 'key' | 'value' | 'lease'>): string {
   return shown(value) || (lease === '0' ? shown(key) : `the owner of lease ${idOf(lease)}`);
 }
 

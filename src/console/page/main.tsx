@@ -11,6 +11,7 @@ import { ActionsView } from './actions-view.tsx';
 import { ClusterPage, Findings, levelOf } from './cluster-view.tsx';
 import { dropNotices, Notices, notify } from './confirm.tsx';
 import { dropDrafts, hasDrafts, mayDiscard, OtherDrafts } from './drafts.tsx';
+import { FleetView } from './fleet-view.tsx';
 import { KeysView } from './keys-view.tsx';
 import { LoadView } from './load-view.tsx';
 import { LocksView } from './locks-view.tsx';
@@ -58,7 +59,11 @@ const views = [
   ],
   ['Users', UsersView, 'M10 3a3.25 3.25 0 1 0 0 6.5A3.25 3.25 0 0 0 10 3M3.5 17c.5-6 12.5-6 13 0'],
   ['Top', TopView, 'M3 4.5h14M3 10h9M3 15.5h4'],
+  ['Fleet', FleetView, 'M3 3h5.5v5.5H3zm8.5 0H17v5.5h-5.5zM3 11.5h5.5V17H3zm8.5 0H17V17h-5.5z'],
 ] as const;
+
+/** The key that opens each view. */
+const digits = [...'1234567890'];
 
 function Console(): VNode {
   const { view } = useRoute();
@@ -170,13 +175,13 @@ function Sidebar(props: { current: string; cluster: Overview | undefined; isLive
             key={title}
             href={href(title.toLowerCase())}
             aria-current={title === current ? 'page' : undefined}
-            aria-keyshortcuts={String(at + 1)}
+            aria-keyshortcuts={digits[at]}
           >
             <svg viewBox="0 0 20 20" aria-hidden="true">
               <path d={icon} />
             </svg>
             {title}
-            <kbd>{at + 1}</kbd>
+            <kbd>{digits[at]}</kbd>
           </a>
         ))}
       </nav>
@@ -242,7 +247,7 @@ function pressed(event: KeyboardEvent): void {
   );
   const isMeant = !isTyping && !event.ctrlKey && !event.metaKey && !event.altKey;
   if (!isMeant || document.querySelector('dialog[open], .editor') !== null) return;
-  const view = views[Number(event.key) - 1];
+  const view = views[digits.indexOf(event.key)];
   if (view !== undefined) location.hash = href(view[0].toLowerCase());
   if (event.key !== '/') return;
   event.preventDefault();

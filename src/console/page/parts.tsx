@@ -220,18 +220,20 @@ export function Choice<T extends string>(props: {
   );
 }
 
-/** The search field of a view. Its text is kept in the URL parameter `q`, and typing returns the
- * list to its first page. */
-export function SearchField({ label, maxLength }: { label: string; maxLength?: number }): VNode {
+/** A search field. Its text is kept in a URL parameter, `q` by default. Typing there returns the
+ * view's lists to their first pages. */
+export function SearchField(props: { label: string; maxLength?: number; param?: keyof Params }) {
+  const { label, maxLength, param = 'q' } = props;
+  const firstPages = param === 'q' ? { from: '', shards: '' } : {};
   return (
     <input
       type="search"
       aria-label={label}
       placeholder={label}
       maxLength={maxLength}
-      value={textOf(useRoute().params.q ?? '') ?? ''}
+      value={textOf(useRoute().params[param] ?? '') ?? ''}
       onInput={(event) =>
-        go({ q: utf8Text(event.currentTarget.value), from: '', shards: '' }, false)
+        go({ [param]: utf8Text(event.currentTarget.value), ...firstPages }, false)
       }
     />
   );

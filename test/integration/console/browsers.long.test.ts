@@ -25,6 +25,7 @@ const views = {
   actions: 'dead-after',
   users: 'Add a role',
   top: 'Disconnect…',
+  fleet: 'There are no such shards',
 };
 
 /** Imports, searches, edits and deletes a key, and opens every other view. */

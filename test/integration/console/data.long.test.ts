@@ -361,7 +361,7 @@ visit('every lock is reached, also one that a key without a lease holds', async 
   await open('locks');
   await page.getByRole('link', { name: 'Next locks' }).click();
   await row('many/1229').getByText('holds').waitFor();
-  await page.getByRole('searchbox').fill('STUCK');
+  await page.getByRole('searchbox').fill('GHOST');
   await row('ghost').getByText('it never expires').waitFor();
   await row('ghost').getByRole('button', { name: 'Release' }).click();
   await agree('It is released');
@@ -376,11 +376,26 @@ visit('a key far down its directory is in the tree', async ({ open }) => {
   }
 });
 
-visit('shards have their owners, and Top finds a prefix without a slash', async (hands) => {
-  const rooms = client.shards('rooms', { count: 8, value: 'worker-1' }, async () => {});
-  await hands.open('locks?q=rooms');
-  await hands.row('worker-1').getByText('0–7').waitFor();
-  await rooms.close();
+visit('the fleet has its programs, and finds owners by name and by key', async (hands) => {
+  const { lacks, row, sees } = hands;
+  const join = (name: string, value: string) =>
+    client.shards(name, { count: 8, value }, async () => {});
+  const sets = [join('rooms', 'worker-1'), join('rooms', 'worker-2'), join('mails', 'worker-1')];
+  await page.keyboard.press('0');
+  await row('server1').getByText('alive').waitFor();
+  await row('worker-1').getByText('0–7').waitFor();
+  await row('worker-2').getByText('4', { exact: true }).first().waitFor();
+  await page.getByLabel('Program, tag').fill('WORKER-2');
+  await lacks('mails');
+  await page.getByLabel('Find a key').fill('küche');
+  const { shard, value: owner } = await sets[0]!.awaitOwner('küche');
+  await sees(`“küche” belongs to shard ${shard}, which ${owner} owns`);
+  assert.equal([await row('worker-1').count(), await row('worker-2').count()], [0, 1]);
+  assert.equal(await findingsOf(page), []);
+  await Promise.all(sets.map((one) => one.close()));
+});
+
+visit('Top finds a prefix without a slash', async (hands) => {
   await hands.open('top');
   await Promise.all(names('session:', 3000).map((key) => client.get(key)));
   await page.getByText('session:', { exact: true }).first().waitFor();
@@ -580,6 +595,9 @@ visit('on a phone, long names leave the buttons on the screen', async ({ open })
     assert.ok(box && box.x >= 0 && box.x + box.width <= 390, view);
     assert.is(await page.evaluate('document.documentElement.scrollWidth'), 390, view);
   }
+  await open('fleet');
+  const last = await page.getByRole('link', { name: 'Fleet' }).boundingBox();
+  assert.ok(last && last.x + last.width <= 390);
 });
 
 test.run();

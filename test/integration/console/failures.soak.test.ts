@@ -317,6 +317,7 @@ visit('all views fit a phone, and have no findings in the dark theme', 'cluster'
     actions: 'dead-after',
     users: 'checkout',
     top: 'Disconnect…',
+    fleet: 'server6',
   })) {
     await page.goto(`${url}#/${view}`);
     await page.locator('main').getByText(text).filter({ visible: true }).first().waitFor();

@@ -41,6 +41,7 @@ const views: Readonly<Record<string, readonly [string, (page: Page) => Promise<u
   timeline: ['timeline', (page) => page.getByText('has failed').waitFor()],
   streams: ['streams?stream=orders', (page) => page.getByText('"order":5120').waitFor()],
   locks: ['locks', (page) => page.getByText('worker-2').first().waitFor()],
+  fleet: ['fleet?key=cart-7', (page) => page.getByText('belongs to shard').first().waitFor()],
   load: ['load', (page) => page.locator('canvas').first().waitFor()],
   top: ['top', (page) => page.getByText('Main client').waitFor()],
   actions: ['actions', (page) => page.getByText('dead-after').waitFor()],

@@ -1,0 +1,126 @@
+/**
+ * Answers the console's queries about the programs of the fleet, and the shards that they own.
+ *
+ * Invariant: a set of shards is never divided between two pages.
+ */
+
+import { hash } from 'node:crypto';
+import { failure } from '../../api/quorate/calls.ts';
+import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/methods/browsing.ts';
+import { Slices } from '../../api/quorate/methods/slices.ts';
+import { utf8Text } from '../../base/text/byte-text.ts';
+import { finderOf } from '../../base/text/excerpts.ts';
+import { parseShardKey, shardsPrefix } from '../../proto/client/shard-keys.ts';
+import { tagsText } from '../../proto/client/tags.ts';
+import type { NamesRequest, Shards_Set } from '../../proto/generated/quorate/console/v1/console.ts';
+import type { Writable } from '../../proto/protobuf.ts';
+import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
+import { keysIn, searchedMax } from './lease-queries.ts';
+
+/** A page of shards ends with the set in which it has listed this many keys. */
+const shardKeysMax = 10_000;
+
+/** The handlers of the console's queries about the fleet, by method name. */
+export function fleetQueries(deps: QueryDeps) {
+  return {
+    getFleet: browsing(deps, 'user', membersOf),
+    getShards: browsing(deps, 'root', shardsOf),
+  } satisfies ConsoleMethods;
+}
+
+function membersOf(request: NamesRequest, view: View) {
+  const [find, from] = [finderOf(nameOf(request.text)), nameOf(request.from)];
+  const { members } = view.replica.roster;
+  if (!members.ok) throw failure(members.error);
+  const all = members.value
+    .map((member) => ({ server: '', ...member, tags: tagsText(member.tags, ', ') }))
+    .filter(({ name, server, tags }) => find(utf8Text(`${name}\n${server}\n${tags}`)) >= 0);
+  const rest = all
+    .map((member) => ({ ...member, id: utf8Text(member.name) }))
+    .filter(({ id }) => id >= from)
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+  const next = rest[rowsMax]?.id;
+  return {
+    members: rest.slice(0, rowsMax),
+    next: next ? view.copy(next) : null,
+    count: all.length,
+  };
+}
+
+/** A participant of a set, with its first key. */
+interface Owner {
+  readonly key: string;
+  readonly value: string;
+  readonly lease: string;
+  readonly shards: number[];
+  isLeaving: boolean;
+}
+
+interface ShardSet {
+  readonly name: string;
+  readonly firstKey: string;
+  /** The participants, by their leases. */
+  readonly owners: Map<string, Owner>;
+  count: number;
+  keys: number;
+}
+
+/** Yields the sets of shards from a key on. */
+async function* setsFrom(view: View, from: string): AsyncGenerator<ShardSet> {
+  let set: ShardSet | undefined;
+  const range = [from || shardsPrefix, `${shardsPrefix.slice(0, -1)}0`] as const;
+  for await (const { key, value, ...found } of keysIn(view, new Slices(view.clock), ...range)) {
+    const [part, lease] = [parseShardKey(key), String(found.lease)];
+    if (part === null) continue;
+    if (set?.name !== part.name) {
+      if (set) yield set;
+      set = { name: part.name, firstKey: key, owners: new Map(), count: 0, keys: 0 };
+    }
+    // The keys of participants sort before those of shards, so the first key of a lease names it.
+    const owner = set.owners.getOrInsert(lease, {
+      key,
+      value,
+      lease,
+      shards: [],
+      isLeaving: false,
+    });
+    owner.isLeaving ||= part.kind === 'leaving';
+    if (part.kind === 'shard') owner.shards.push(part.shard);
+    else set.count = part.count;
+    set.keys += 1;
+  }
+  if (set) yield set;
+}
+
+async function shardsOf(request: NamesRequest, view: View) {
+  const find = finderOf(nameOf(request.text));
+  // This must be the hash of `shardOf` in the library: docs/reference/shards.md.
+  const keyHash = hash('sha256', request.key, 'buffer').readUInt32BE();
+  const copied = (one: Owner) => ({ ...one, key: view.copy(one.key), value: view.copy(one.value) });
+  const sets: Writable<Shards_Set>[] = [];
+  let [searched, listed] = [0, 0];
+  for await (const { name, firstKey, count, keys, ...set } of setsFrom(
+    view,
+    nameOf(request.from),
+  )) {
+    if (searched >= searchedMax || listed >= shardKeysMax || sets.length >= rowsMax) {
+      return { sets, next: view.copy(firstKey) };
+    }
+    searched += keys;
+    const all = [...set.owners.values()];
+    const owners = find(name) >= 0 ? all : all.filter(({ value }) => find(value) >= 0);
+    if (owners.length === 0) continue;
+    listed += keys;
+    const keyShard = request.key.length > 0 && count > 0 ? keyHash % count : null;
+    const keyOwner = all.find(({ shards }) => shards.includes(keyShard ?? -1));
+    sets.push({
+      name: view.copy(name),
+      count,
+      owners: owners.map(copied),
+      free: count - all.reduce((sum, { shards }) => sum + shards.length, 0),
+      keyShard,
+      keyOwner: keyOwner && copied(keyOwner),
+    });
+  }
+  return { sets };
+}
