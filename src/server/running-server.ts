@@ -517,7 +517,7 @@ export class RunningServer implements ServerRun {
       return this.#log.info({ index }, 'this server has left the cluster');
     if (mayRejoin) {
       const message =
-        `the cluster evicted this server with log entry ${index}: it sets its log aside and ` +
+        `this server is no member since log entry ${index}: it sets its log aside and ` +
         'asks to join again';
       this.#log.warn({ index }, message);
       void this.#stop({ reason: 'evicted', message });

@@ -6,6 +6,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { OtherCluster } from '../../proto/client/client-messages.ts';
+import { secondClusterWarning } from '../../proto/client/cluster-advice.ts';
 import { canConnect, type Keys, type Neighbour } from '../../transport/messages/greeting.ts';
 
 /** The most clusters of the same name that are reported. */
@@ -42,9 +43,11 @@ export class Strangers {
     const key = keyOf(neighbour);
     if (!isRival || this.#reported.has(key) || this.#reported.size >= reportedMax) return;
     this.#reported.add(key);
-    const todo =
-      'if you meant one cluster, keep the one with the data; give each server of the other an ' +
-      'empty data directory, an unused --id, and --peers (make: SERVER_ID, PEERS)';
+    const todo = secondClusterWarning({
+      clusterId: '',
+      server: greeting.name,
+      addresses: [address],
+    });
     const event = 'a cluster with another secret has the name of this one; they stay apart';
     this.#deps.log.warn({ address, todo }, event);
   }

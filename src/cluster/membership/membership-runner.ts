@@ -149,10 +149,10 @@ export class MembershipRunner implements MembershipChanges {
     this.#requestRemoval({ member, why: 'removed by the operator', force }, answer);
   }
 
-  /** Removes a member at its own request. Unlike `remove`, this never goes below the minimum of
+  /** Removes a member that is asked to leave. Unlike `remove`, this never goes below the minimum of
    * voters. */
   leave(member: MemberId, answer: Answer<string>): void {
-    this.#requestRemoval({ member, why: 'leaves at its own request', force: false }, answer);
+    this.#requestRemoval({ member, why: 'is asked to leave', force: false }, answer);
   }
 
   /** Drains a member for maintenance, and answers when the member may stop. `NOT_LEADER` means:

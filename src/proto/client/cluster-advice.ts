@@ -35,7 +35,8 @@ export function secondClusterWarning({
 }: Omit<ClusterContact, 'address'> & { readonly addresses: readonly string[] }): string {
   const other = { clusterId, server, address: addresses[0] };
   return (
-    `cluster ${describeCluster(other)} has the same name, and clusters never merge. Keep the ` +
+    `cluster ${describeCluster(other)} has the same name, and clusters never merge. If one is a ` +
+    'single server to which nobody has written, restart it with --peers. Otherwise keep the ' +
     'cluster that has your data. If that is the other one, stop each server of this one, move ' +
     `its data directory away, and ${joinOptions(other, true)}. If it is this one, move the ` +
     'servers of the other one here in the same way'

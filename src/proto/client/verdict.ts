@@ -8,7 +8,13 @@
 
 import { durationText } from '../../base/text/units.ts';
 import { expirySoonMillis } from './certificate-expiry.ts';
-import type { Finding, ObservedStatus, OtherCluster, Verdict } from './client-messages.ts';
+import type {
+  Finding,
+  MemberStatus,
+  ObservedStatus,
+  OtherCluster,
+  Verdict,
+} from './client-messages.ts';
 import { secondClusterWarning } from './cluster-advice.ts';
 import { isAble, type Trouble, troubleOf } from './fit-members.ts';
 
@@ -61,14 +67,20 @@ export function verdictOf(
   own: readonly Finding[] = [],
   wallMillis = 0,
 ): Verdict {
-  const { members, self, faultTolerance } = status;
+  const { leader, members, self, faultTolerance } = status;
   const isTold = ({ kind, members: [name] }: Finding) =>
     name === self.name && own.some((one) => one.kind === kind);
+  const outages = outageOf(status);
+  // Without a leader, a missing voter can be neither removed nor replaced, so the advice for a
+  // single member would mislead.
+  const missing = leader === null ? outages.flatMap((one) => one.members) : [];
+  const judged =
+    self.role === 'stopped' ? [] : members.filter((one) => !missing.includes(one.name));
   const faults = [
-    ...outageOf(status),
+    ...outages,
     ...own,
     ...alarmOf(status, own),
-    ...troublesOf(status).filter((one) => one.members.length > 1 || !isTold(one)),
+    ...troublesOf(judged, status).filter((one) => one.members.length > 1 || !isTold(one)),
   ];
   const findings = [...faults, ...risksOf(status, wallMillis), ...notesOf(status)];
   const writesWork = members.length > 0 && findings.every(({ severity }) => severity !== 'outage');
@@ -107,8 +119,8 @@ function outageOf({ leader, members, self, joint }: ObservedStatus): readonly Fi
       return outage('election', 'this server knows no leader', todo);
     }
     const todo =
-      `start ${missing.join(' and ')}, or check the network if they run. If they are gone for ` +
-      'good, rebuild the cluster from a remaining voter with "quorate members force-new-cluster"';
+      `start ${missing.join(' and ')}, or check the network. If that majority is gone for good, ` +
+      'rebuild the cluster from a remaining voter with "quorate members force-new-cluster"';
     return outage('majority', 'no majority of the voters answers', todo, missing);
   }
   const unable = voters.filter((one) => !isAble(one, 'store'));
@@ -129,14 +141,8 @@ function alarmOf({ self: { name, alarm } }: ObservedStatus, own: readonly Findin
 }
 
 /** What is wrong with members and with the backups. Members with one trouble share a finding. */
-function troublesOf({
-  members,
-  self,
-  backup,
-  waitingForSpace,
-}: ObservedStatus): readonly Finding[] {
-  const byTrouble = Map.groupBy(self.role === 'stopped' ? [] : members, troubleOf);
-  const found = [...byTrouble].flatMap(([trouble, alike]) => {
+function troublesOf(members: readonly MemberStatus[], { backup, waitingForSpace }: ObservedStatus) {
+  const found = [...Map.groupBy(members, troubleOf)].flatMap(([trouble, alike]) => {
     if (trouble === null) return [];
     const [[says, todo], names] = [troubleTexts[trouble], alike.map(({ name }) => name)];
     const shown = names.slice(0, namedMax).map((name) => `${name} ${says}`);

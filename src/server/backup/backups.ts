@@ -10,10 +10,12 @@
  * servers do not see the same store, because a restore from one of them may then be old.
  */
 
+import { readFileSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import * as path from 'node:path';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { backupErrorBytesMax } from '../../base/encoding/text-limits.ts';
+import { unlessThrown } from '../../base/errors.ts';
 import { futureBackupMillisMax } from '../../base/limits.ts';
 import type { Log } from '../../base/log.ts';
 import { nodeClock } from '../../base/node-clock.ts';
@@ -63,6 +65,8 @@ export interface BackupsDeps {
   readonly status: () => ClusterStatus;
   /** The `backupAt` that each other member with backups gossips. */
   readonly othersTimes: () => readonly number[];
+  /** Keeps, beyond a restart, the id of the cluster whose store is in doubt; empty: none is. */
+  readonly doubt: { read(): string; write(clusterId: string): void };
   /** Runs the process that ships backups until it fails, or the signal in `options` ends it. */
   readonly runAgent: (options: CommandOptions) => Promise<void>;
 }
@@ -175,8 +179,8 @@ export class Backups {
 
   #poll(): void {
     const { clock, status } = this.#deps;
-    const { backup, self, clusterId } = status();
-    this.#checkShared(clusterId);
+    const { backup, self, clusterId, members } = status();
+    this.#checkShared(clusterId, members);
     const rank = backup?.shippers.indexOf(self.name) ?? -1;
     if (rank === -1 || clusterId !== this.#duty?.clusterId) this.stopAgent();
     const now = clock.monotonicMillis();
@@ -204,12 +208,17 @@ export class Backups {
 
   /** Ends the doubt about the store once another server has seen its newest full backup, or no
    * other server takes backups. */
-  #checkShared(clusterId: string | null): void {
-    if (clusterId !== this.#clusterId) [this.#fullAt, this.#isUnshared] = [0, false];
+  #checkShared(clusterId: string | null, members: ClusterStatus['members']): void {
+    const { doubt, othersTimes } = this.#deps;
+    if (clusterId !== this.#clusterId)
+      [this.#fullAt, this.#isUnshared] = [0, doubt.read() === clusterId];
     this.#clusterId = clusterId;
     if (!this.#isUnshared) return;
-    const times = this.#deps.othersTimes();
-    this.#isUnshared = times.length > 0 && (this.#fullAt === 0 || !times.includes(this.#fullAt));
+    const times = othersTimes();
+    // Just after a start, the other members have not said yet whether they take backups.
+    const isAlone = times.length === 0 && members.every(({ version }) => version !== null);
+    this.#isUnshared = !isAlone && (this.#fullAt === 0 || !times.includes(this.#fullAt));
+    if (!this.#isUnshared) doubt.write('');
   }
 
   /** Follows the lag while another member is the first on duty. If that member has had no alarm for
@@ -241,6 +250,7 @@ export class Backups {
       if (index !== undefined) {
         this.#shipped(index);
         if (fullAt < expectedAt) [this.#isUnshared, this.#fullAt] = [true, fullAt];
+        if (fullAt < expectedAt) this.#deps.doubt.write(duty.clusterId ?? '');
         expectedAt = 0;
       }
       duty.error = error;
@@ -277,7 +287,7 @@ export class Backups {
  * @param connection returns the options with which a command reaches the server */
 export async function continuousBackups(
   config: ServerConfig,
-  deps: Omit<BackupsDeps, 'runAgent' | 'clock'>,
+  deps: Omit<BackupsDeps, 'runAgent' | 'clock' | 'doubt'>,
   connection: () => readonly string[],
 ): Promise<Backups | null> {
   const { backupTo, backupEvery, backupRetention, backupKeyFile } = config;
@@ -291,7 +301,13 @@ export async function continuousBackups(
   if (backupKeyFile !== null) args.push('--key-file', backupKeyFile);
   const runAgent = (options: CommandOptions) =>
     runSnapshotCommand([...args, ...connection()], options);
-  return new Backups({ ...deps, clock: nodeClock, runAgent });
+  const file = path.join(config.data, 'backups-in-doubt');
+  const doubt = {
+    read: () => unlessThrown(() => readFileSync(file, 'utf8')) ?? '',
+    // On a full disk the doubt lasts only as long as the process.
+    write: (id: string) => void unlessThrown(() => writeFileSync(file, id, { mode: 0o600 })),
+  };
+  return new Backups({ ...deps, clock: nodeClock, runAgent, doubt });
 }
 
 /** The directory in which a full backup is written and verified. Unless TMPDIR is set, it is inside

@@ -1,7 +1,7 @@
 /**
  * Whether a removed member may rejoin by itself. The member may if the leader evicted it
  * automatically (dead for too long, stuck, replaced). The member may not if an operator removed it,
- * or if it left by its own request.
+ * or if it was asked to leave.
  *
  * The reason in the configuration entry ends with a mark if the member may rejoin. No server name
  * can be at that place in the text, so all servers derive the same answer from the log.

@@ -2,6 +2,7 @@
  * `quorate doctor`: runs all checks, with the settings that `quorate start` would use.
  */
 
+import { existsSync } from 'node:fs';
 import { formatAddress } from '../../base/encoding/addresses.ts';
 import { silentLog } from '../../base/log.ts';
 import { sourceMillisMax } from '../../cluster/discovery/seeds.ts';
@@ -50,8 +51,11 @@ export async function* examine(
   yield await checkMulticast(config);
   yield await checkClock();
   yield checkMemory(config.memoryBytesMax);
-  yield await checkDisk(config.data);
-  yield await checkSpace(config);
+  // The default data directory is below the working directory, where a running server need not be.
+  const isElsewhere = (here.status !== null || targets.length > 0) && !existsSync(config.data);
+  if (isElsewhere && config.data === `data/${config.id}`) {
+    yield finding('disk', 'warning', "not checked: name the server's data directory with --data");
+  } else yield* [await checkDisk(config.data), await checkSpace(config)];
   yield* await checkFormat(config.data);
   const answers = await Promise.all(others.map((address) => ask(config, address)));
   const isOwnChecked = here.status !== null || targets.includes(own);

@@ -77,6 +77,7 @@ test('a running server is healthy; wrong settings are told like those of start',
   has(lines, /^ok port: 127\.0\.0\.1:\d+ is used by a, a Quorate server/);
   has(lines, /^ok server: a answers at/);
   has(lines, /^ok versions: all servers run this version/);
+  has(await examined({ listen, data: undefined }), /^warning disk: not checked: .* --data$/);
   has(await examined({ voters: '4' }), /^problem settings: voters \(4\) should be odd/);
 });
 

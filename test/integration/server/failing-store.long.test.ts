@@ -86,6 +86,7 @@ class Run {
       log: this.log,
       status: () => status as unknown as ClusterStatus,
       othersTimes: () => [],
+      doubt: { read: () => '', write: () => {} },
       runAgent: ({ printed }) => {
         this.#report = printed as (report: AgentReport) => void;
         return new Promise(() => {});

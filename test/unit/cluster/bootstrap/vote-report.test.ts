@@ -15,13 +15,13 @@ test('a server says that it does not vote, and later what its cluster tolerates'
   let isCurrent = false;
   const status = () => ({ ...votes, self: { memberId: 1 } });
   const report = new VoteReport({ clock: { monotonicMillis: () => 0 }, log, status });
-  /** @param members a letter for each, this server first: voter, learner, replica, or `?` for a
-   * voter that it has not heard from yet */
+  /** @param members a letter for each, this server first: voter, learner, drained, replica, or
+   * `?` for a voter that it has not heard from yet */
   const logged = (members: string, faultTolerance: number, joint = false): readonly string[] => {
     const statuses = [...members].map((letter, at) => {
-      const role = { l: 'learner', r: 'replica' }[letter] ?? 'voter';
+      const role = { l: 'learner', d: 'learner', r: 'replica' }[letter] ?? 'voter';
       const health = letter === '?' ? 'unknown' : 'alive';
-      return { memberId: at + 1, role, health, addresses: [`s${at}:1`] };
+      return { memberId: at + 1, role, health, drained: letter === 'd', addresses: [`s${at}:1`] };
     });
     votes = { members: statuses as unknown as MemberStatus[], joint, faultTolerance };
     report.configured();
@@ -38,6 +38,7 @@ test('a server says that it does not vote, and later what its cluster tolerates'
   assert.equal(logged('lvvvl', 1), [], 'another learner is no news');
   assert.equal(logged('vvvvv', 1, true), [], 'the change is not complete');
   assert.equal(logged('vvvvv', 2), ['this server votes; the cluster now tolerates 2 failures']);
+  assert.match(logged('dvvvvv', 2).join(), /^this server is drained;/);
   assert.equal(logged('rvvv', 1), [
     'this server is a read replica; the cluster now tolerates 1 failure',
   ]);

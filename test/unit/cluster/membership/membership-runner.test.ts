@@ -72,8 +72,8 @@ test('a member that answers goes in two steps, and the caller learns of the last
   assert.is(stage.runner.why('s3').state, 'leaving');
   stage.pass(2 * tickMillis);
   assert.not.ok(stage.configuration.members.some(({ id }) => id === 3));
-  assert.equal(reported, ['s3 leaves at its own request: done']);
-  assert.equal(stage.proposed, ['s4 replaces s3: it is leaving', 's3 leaves at its own request']);
+  assert.equal(reported, ['s3 is asked to leave: done']);
+  assert.equal(stage.proposed, ['s4 replaces s3: it is leaving', 's3 is asked to leave']);
 });
 
 test('the leader hands over before it goes, and the caller is sent to the next one', () => {

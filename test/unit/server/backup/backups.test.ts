@@ -27,6 +27,7 @@ class Stage {
   readonly agents = new Map<number, Agent>();
   /** What the agent of a server reports instead of success; null: nothing at all. */
   readonly errors = new Map<number, string | null>();
+  readonly doubts = new Map<number, string>();
   readonly servers = ids.map((id) => this.#make(id));
   leader: number | null = 1;
   dead: readonly number[] = [];
@@ -63,6 +64,11 @@ class Stage {
     }
   }
 
+  restartAll(): void {
+    for (const server of this.servers) server.stop();
+    this.servers.splice(0, ids.length, ...ids.map((id) => this.#make(id)));
+  }
+
   #make(id: number): Backups {
     const runAgent = ({ printed, signal, started }: CommandOptions) =>
       new Promise<void>((_, reject) => {
@@ -85,6 +91,10 @@ class Stage {
       log,
       runAgent,
       othersTimes,
+      doubt: {
+        read: () => this.doubts.get(id) ?? '',
+        write: (text) => void this.doubts.set(id, text),
+      },
       status: () => this.#status(id),
     });
     backups.start();
@@ -270,12 +280,23 @@ test('a store that only one server sees is an alarm, whoever leads later', async
   }
 });
 
+test('that alarm outlasts a restart of all servers', async () => {
+  const stage = await withEmptyStore();
+  stage.restartAll();
+  await stage.pass(5);
+  assert.match(String(stage.backup.error), /not one place/);
+});
+
 test('if a shared store was emptied, the alarm ends when another server sees it', async () => {
   const stage = await withEmptyStore();
   stage.fullAt = stage.ownFullAt.get(2) as number;
   await stage.pass(62);
   assert.equal([stage.backup.error, stage.running], [null, [2]]);
   stage.leader = 3;
+  await stage.pass(1);
+  assert.is(stage.backup.error, null);
+  stage.leader = 2;
+  stage.restartAll();
   await stage.pass(1);
   assert.is(stage.backup.error, null);
 });
