@@ -154,8 +154,10 @@ function metricsWith(parts: object): Promise<string> {
   const log = { term: 1, commitIndex: 1, appliedIndex: 1, lastIndex: 1 };
   const tolerances = { faultTolerance: 0, hostTolerance: 0, zoneTolerance: null };
   const rest = { cluster: 'a "b"', version: '1', self: { name: 'a', scrub: null }, members: [] };
+  const clock = { kind: 'clock', severity: 'warning', members: ['b'] };
+  const verdict = { level: 'degraded', writesWork: true, findings: [clock, clock] };
   return metricsText({
-    status: { ...log, ...tolerances, ...rest, ...parts } as unknown as ClusterStatus,
+    status: { ...log, ...tolerances, ...rest, verdict, ...parts } as unknown as ClusterStatus,
     details: { keys: 0, streams: 0, watches: 0, diskPercent: null, peers: [] },
     revision: 1,
     shards: { owned: 0, unowned: 0 },
@@ -163,6 +165,14 @@ function metricsWith(parts: object): Promise<string> {
     meters: new Meters(nodeClock),
   });
 }
+
+test('the verdict is shown, with one series for findings that are alike', async () => {
+  assert.equal((await metricsWith({})).match(/^quorate_(health|writes_work|finding)\b.*/gm), [
+    'quorate_health{level="degraded"} 1',
+    'quorate_writes_work 1',
+    'quorate_finding{kind="clock",severity="warning",member="b"} 1',
+  ]);
+});
 
 test('what the cluster survives, where members run, and who is unhealthy', async () => {
   const plain = { role: 'voter', health: 'alive', matchIndex: null, clockOffsetMillis: null };
