@@ -18,7 +18,7 @@ import {
 } from './bundle.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
-const adapter = 'server/fleet/socket-io';
+const adapter = 'client/fleet/socket-io';
 const compiler = 'node_modules/typescript-native/bin/tsc';
 execFileSync(process.execPath, [compiler, '-p', 'src/tsconfig.build.json'], { stdio: 'inherit' });
 fs.rmSync(`${program}/types`, { recursive: true, force: true });

@@ -36,6 +36,7 @@ export type { Client } from './client/client.ts';
 export { connect } from './client/connect.ts';
 export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from './client/options.ts';
 export type * from './client/types/calls.ts';
+export type * from './client/types/fleet-shapes.ts';
 export type * from './client/types/group-shapes.ts';
 export type * from './client/types/key-shapes.ts';
 export type * from './client/types/machine-shapes.ts';
@@ -70,7 +71,6 @@ export type { ClusterMember, MemberEvent } from './proto/client/member-events.ts
 export type { DiskFitness, Problem } from './proto/client/problems.ts';
 export type { Tags } from './proto/client/tags.ts';
 export { createServer, type ServerOptions } from './server/embed.ts';
-export type * from './server/fleet/fleet.ts';
 export type { ReadyOptions } from './server/readiness.ts';
 export type { Server } from './server/server.ts';
 export type { ServerConfig } from './server/settings/config.ts';

@@ -162,3 +162,13 @@ export const queueShareMax = 0.8;
 
 /** The length of the key that signs the tokens of logins, bytes. */
 export const tokenKeyBytes = 32;
+
+/** Largest data of a program's message after encoding, bytes: twice what Socket.IO takes from a
+ * client. */
+export const messageBytesMax = 2 * 1024 * 1024;
+
+/** Longest topic of a message, bytes. */
+export const topicBytesMax = 256;
+
+/** The most calls of one program that wait for an answer. Each takes about a kilobyte. */
+export const openCallsMax = 32_768;

@@ -14,11 +14,13 @@ import { KeyCalls } from './calls/key-calls.ts';
 import { LeaseKeeper } from './calls/lease.ts';
 import { LeaseCalls } from './calls/lease-calls.ts';
 import { LockCalls } from './calls/lock-calls.ts';
+import { messageCalls } from './calls/message-calls.ts';
 import { OperatorCalls } from './calls/operator-calls.ts';
 import { renew } from './calls/renewals.ts';
 import { StreamCalls } from './calls/stream-calls.ts';
 import type { ClientCore } from './core.ts';
 import { ReplicatedState } from './machine/replicated-state.ts';
+import type { Fleet } from './types/fleet-shapes.ts';
 
 /** The public methods of a class. */
 type Methods<Calls> = Pick<Calls, keyof Calls>;
@@ -34,16 +36,20 @@ type Methods<Calls> = Pick<Calls, keyof Calls>;
  * - OVERLOADED, STATE_FULL, PERMISSION_DENIED: a limit, the quota or a role forbids the call.
  */
 export interface Client
-  extends Methods<
-    StreamCalls &
-      KeyCalls &
-      LeaseCalls &
-      LockCalls &
-      GroupCalls &
-      DeadLetterCalls &
-      OperatorCalls &
-      FleetCalls
-  > {
+  extends Fleet,
+    Methods<
+      StreamCalls &
+        KeyCalls &
+        LeaseCalls &
+        LockCalls &
+        GroupCalls &
+        DeadLetterCalls &
+        OperatorCalls &
+        FleetCalls
+    > {
+  /** The name by which other members call this program: its own if it has joined, else that of its
+   * embedded server. Null: it has neither, and so can only send. */
+  readonly name: string | null;
   /** The id of this client's cluster. Another `connect` with this `clusterId` uses the same
    * cluster. Null: no cluster was reached yet. */
   readonly clusterId: string | null;
@@ -53,7 +59,7 @@ export interface Client
    * Closes the client and revokes its leases. Pending calls reject: writes that were sent with
    * DISCONNECTED, as they may still take effect, unsent writes with STOPPING. Loops over `follow`,
    * `watch` and `observe` end without an error, and so does `consume`. The handlers of `shards`
-   * end first, and can use the client meanwhile.
+   * and of messages end first, and can use the client meanwhile.
    * @example
    * process.once('SIGTERM', () => void client.close());
    */
@@ -83,6 +89,7 @@ export function createClient(core: ClientCore): Client {
   const streams = new StreamCalls(caller, fenceOrigins);
   const groups = new GroupCalls(caller, leases, consumers, fenceOrigins);
   const operator = new OperatorCalls(caller);
+  const messages = messageCalls(caller);
   const running = new Set<Running>();
   const parts = {
     keys,
@@ -93,6 +100,7 @@ export function createClient(core: ClientCore): Client {
   };
   const close = async (): Promise<void> => {
     if (running.size > 0) await Promise.all([...running].map((part) => part.stop()));
+    if (core.hasProgram) await messages.close();
     const closing = consumers.close();
     if (closing !== null) await closing;
     await core.end(keeper.end());
@@ -113,6 +121,8 @@ export function createClient(core: ClientCore): Client {
     ...methodsOf(new DeadLetterCalls(streams, groups)),
     ...methodsOf(new FleetCalls(caller, parts, running)),
     ...methodsOf(operator),
+    ...messages.methods,
+    name: core.name,
     get clusterId() {
       return core.binding.clusterId;
     },

@@ -2,6 +2,7 @@
  * Creates clients: checks the options, opens the network and waits for the first server.
  */
 
+import { randomUUID } from 'node:crypto';
 import { invalidInput } from '../base/errors.ts';
 import { backgroundClock } from '../base/node-clock.ts';
 import { Rng } from '../base/rng.ts';
@@ -48,6 +49,8 @@ export async function connect(options?: ConnectOptions | string): Promise<Client
   const deps = {
     login,
     serverEnd: server?.ended,
+    serverProgram: server && 'program' in server ? (server as never) : undefined,
+    token: randomUUID,
     dialer: login === undefined || cleartextPasswords ? dialer : onlyPrivate(dialer),
     clock: backgroundClock,
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
@@ -70,11 +73,13 @@ export async function connectWith(
   if (isFound && !signal?.aborted) {
     const client = createClient(core);
     // A login has no reply of its own. This request makes `connect` fail if the login is wrong.
-    if (deps.login !== undefined)
-      await client.status({ signal }).catch(async (error) => {
-        await core.end();
-        throw error;
-      });
+    try {
+      if (deps.login !== undefined) await client.status({ signal });
+      if (settings.join !== null) await core.program.join(signal);
+    } catch (error) {
+      await core.end();
+      throw error;
+    }
     void deps.serverEnd?.then(teller(new WeakRef(core)));
     return client;
   }

@@ -17,6 +17,7 @@ import { Requests } from './connection/requests.ts';
 import { Targets } from './connection/search.ts';
 import { ServerChoice } from './connection/server-choice.ts';
 import { Session } from './connection/session.ts';
+import { Program } from './fleet/program.ts';
 import type { ClientSettings, LocalServer } from './options.ts';
 import type { Reader } from './readers/reader.ts';
 import { Watches } from './readers/watch.ts';
@@ -31,11 +32,19 @@ const blockedMillis = 2 * tickMillis;
 /** How long closing waits until the leases are revoked. It is longer than most failovers. */
 const revokeMillis = 1000;
 
+/** The limit for a program's messages that wait to be sent, and for those whose handlers run,
+ * bytes: that of a server with the default memory. */
+const messageBytesMax = 32 * 1024 * 1024;
+
 /** What a client works with. */
 export interface ClientDeps {
   readonly dialer: ClientDialer;
   /** @default the client has no server in its process */
   readonly serverEnd?: LocalServer['ended'] | undefined;
+  /** The program of that server, which a client that does not join shares. @default none */
+  readonly serverProgram?: (Pick<Program, 'setTags'> & { readonly program: Program }) | undefined;
+  /** Makes the token by which a program proves its name. @default `rng` does, predictably */
+  readonly token?: () => string;
   /** @default the client does not log in */
   readonly login?: Login | undefined;
   readonly clock: Clock;
@@ -70,6 +79,9 @@ export class ClientCore {
   onMoved: (move: ClusterMove) => void = () => {};
   /** Called when the server of the option `server` has ended. */
   onServerEnded: (isOnRequest: boolean) => void = () => {};
+  /** The embedded server whose program this client shares. */
+  readonly server: NonNullable<ClientDeps['serverProgram']> | null;
+  #program: Program | null = null;
   readonly #deps: ClientDeps;
   readonly #awaited: (isAwaited: boolean) => void;
   #second: ClientCore | null = null;
@@ -115,6 +127,7 @@ export class ClientCore {
     this.link = link;
     this.binding = binding;
     this.#deps = deps;
+    this.server = (settings.join === null && deps.serverProgram) || null;
     this.#awaited = deps.awaited ?? (() => {});
     this.refusals = new Refusals(clock, settings.onRefusal ?? deps.onRefusal ?? (() => {}));
     const parts = { link, clock: runningClock, rng };
@@ -126,6 +139,42 @@ export class ClientCore {
 
   get isEnded(): boolean {
     return this.#isEnded;
+  }
+
+  /** What carries the client's messages. It is made on first use. */
+  get program(): Program {
+    this.#program ??= this.server?.program ?? this.#newProgram();
+    return this.#program;
+  }
+
+  get hasProgram(): boolean {
+    return this.#program !== null;
+  }
+
+  /** The name of the client's program; null: it is no member. */
+  get name(): string | null {
+    return this.server?.program.name ?? (this.settings.join && this.program.name);
+  }
+
+  #newProgram(): Program {
+    const { settings, clock, rng, binding } = this;
+    const { dialer, login, token = () => `${rng.uint32()} ${rng.uint32()}` } = this.#deps;
+    const { label = hostLabel(this.processName), tags = {} } = settings.join ?? {};
+    const targets = new Targets([...settings.targets, this.link.address], settings.inOrder, rng);
+    const onRefusal = settings.onRefusal ?? this.#deps.onRefusal;
+    const program = new Program(
+      { kind: settings.join ? 'program' : 'caller', label, tags },
+      settings,
+      {
+        ...{ clock, rng, dialer, login, token, targets, bytesMax: messageBytesMax },
+        binding: new ClusterBinding(settings.clusterId ?? binding.clusterId),
+        report: (what, { code, message }) =>
+          onRefusal?.(new QuorateError(code, `${what}: ${message}`)),
+        hold: (isHeld) => this.holdProcess(isHeld),
+      },
+    );
+    if (this.#isEnded) program.end('this client is closed');
+    return program;
   }
 
   /** Whether a call that is sent now may have to wait behind data, in either direction. */
@@ -145,7 +194,7 @@ export class ClientCore {
     const { dialer } = this.#deps;
     const server = { targets: [link.address, ...settings.targets], inOrder: true };
     const stays = { preferLeader: false, preferNear: false, clusterId: binding.clusterId };
-    const own = { ...settings, ...server, ...stays, onConnection: undefined };
+    const own = { ...settings, ...server, ...stays, onConnection: undefined, join: null };
     const shared: ClientDialer = { dial: (...args) => dialer.dial(...args), stop: async () => {} };
     const deps = { ...this.#deps, dialer: shared, awaited: () => {} };
     this.#second ??= new ClientCore(own, deps);
@@ -208,6 +257,7 @@ export class ClientCore {
     this.#isEnded = true;
     this.#awaited(true);
     const error = closedError();
+    if (this.server === null) this.#program?.end('this client is closed');
     this.session.failAll(error);
     this.requests.end(error);
     for (const reader of this.readers) reader.close();
@@ -362,6 +412,11 @@ export class ClientCore {
     this.runningClock.runFor(blockedMillis);
     this.#ticking = atNextTick(this.clock, () => this.#tick());
   }
+}
+
+/** The host in the name of a process, as a label. */
+function hostLabel(processName: string): string {
+  return /^[\w-]{1,64}/.exec(processName)?.[0] ?? 'program';
 }
 
 function closedError(): QuorateError {

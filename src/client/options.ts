@@ -18,9 +18,12 @@ import {
 import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.ts';
 import { invalidInput, type QuorateError } from '../base/errors.ts';
 import { loginBytesMax } from '../base/limits.ts';
+import { changedTags } from '../proto/client/tags.ts';
+import { labelPattern } from '../transport/network/program-name.ts';
 import type { ClientDialer } from '../transport/transport.ts';
 import { signal } from './arguments.ts';
 import { defaultTargets } from './default-targets.ts';
+import type { JoinOptions } from './types/fleet-shapes.ts';
 
 /** A server of this process, as `createServer` returns it. */
 export interface LocalServer {
@@ -62,6 +65,9 @@ export interface ConnectOptions {
    * `server.stop()`, the client gives up its shards, and uses the other servers of the cluster. If
    * the server ends in another way, the client closes. @default none */
   readonly server?: LocalServer;
+  /** Makes this program a member of the fleet, which others see and can call. It gets no data and
+   * no vote. It keeps the process alive until `close`. @default false */
+  readonly join?: boolean | JoinOptions | undefined;
   /** The id of the cluster to use, or its beginning. Servers of other clusters are rejected, except
    * those of a cluster that replaced it. `any` accepts every cluster. @default null: the cluster of
    * the first server reached */
@@ -121,7 +127,7 @@ export interface ConnectOptions {
    * locks go on by themselves. A move to a better server is only `connected`. @default none */
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
   /** Gets the error if the cluster keeps refusing something that the client repeats without a time
-   * limit, such as `consume` while the quota is full. Each code comes at most once a minute.
+   * limit, such as `consume` while the quota is full, and of messages that no caller awaits. Each code comes at most once a minute.
    * @default prints it with `console.error` */
   readonly onRefusal?: ((error: QuorateError) => void) | undefined;
   /** Aborts the attempt to connect. The signal has no effect on a connected client. */
@@ -154,9 +160,22 @@ const ofLogin = v.message(
   `text of at most ${loginBytesMax} bytes`,
 );
 
+const joinOptions = objectOf<JoinOptions>()({
+  label: v.optional(
+    v.message(v.pipe(v.string(), v.regex(labelPattern)), '1 to 64 letters, digits or _ . -'),
+  ),
+  tags: v.optional(
+    v.pipe(
+      v.any(),
+      v.transform((tags) => changedTags({}, tags)),
+    ),
+  ),
+});
+
 const readOptions = optionsOf<ConnectOptions>()({
   targets: v.exactOptional(targets),
   server: v.exactOptional(server),
+  join: v.optional(v.lazy((given) => (typeof given === 'boolean' ? flag : joinOptions))),
   clusterId: v.exactOptional(v.nullable(clusterId), null),
   inOrder: v.optional(flag, false),
   timeoutMillis: v.optional(count, 5000),
@@ -212,7 +231,8 @@ export function resolveOptions(options?: ConnectOptions) {
   // The default targets are tried in order, so that the client uses the first of two clusters that
   // run on this machine.
   const inOrder = read.inOrder || named === undefined;
-  const preferences = { preferLeader, preferNear, inOrder };
+  const join: JoinOptions | null = read.join === true ? {} : read.join || null;
+  const preferences = { preferLeader, preferNear, inOrder, join };
   return Object.freeze({ ...read, targets: named ?? targetsOfMachine(), ...preferences });
 }
 

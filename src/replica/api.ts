@@ -36,6 +36,7 @@ import type { RangeOp, TxnOp } from '../state/commands/key-commands.ts';
 import type { Machine } from '../state/machine.ts';
 import type { ZnodeView } from '../state/zookeeper/znodes.ts';
 import type { TransferPosition } from '../transport/messages/transfer-position.ts';
+import type { ProgramsApi } from './programs.ts';
 
 /** The requested value, or the error. */
 export type Outcome<T> =
@@ -357,11 +358,9 @@ export interface ReplicaApi {
   /** Creates the key watches of one client. They report changes as this server applies them. */
   watches(listener: WatchListener): ClientWatches;
   status(): ClusterStatus;
-  /** The members as gossip knows them. `members` stays the same object while nothing changes. */
-  readonly roster: {
-    readonly members: Outcome<readonly ClusterMember[]>;
-    onChanged(listener: () => void): () => void;
-  };
+  /** The servers as gossip knows them. */
+  readonly roster: { readonly members: Outcome<readonly ClusterMember[]> };
+  readonly programs: ProgramsApi;
   details(): ReplicaDetails;
   /** How much of each limit of this member is used. */
   usages(): readonly Usage[];

@@ -85,22 +85,23 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   const own = ownOptions({ log, onFatal, secret, signal });
   // The server's code is loaded only here, because most programs are only clients, and a server is
   // ten times the code.
-  const [{ readConfig, withAbsolutePaths }, { startServer }, { stderrLog }] = await Promise.all([
-    import('./settings/config.ts'),
-    import('./server.ts'),
-    import('./process/stderr-log.ts'),
-  ]);
+  const [{ readConfig, withAbsolutePaths }, { startServer }, { stderrLog }, { withProgram }] =
+    await Promise.all([
+      import('./settings/config.ts'),
+      import('./server.ts'),
+      import('./process/stderr-log.ts'),
+      import('./with-program.ts'),
+    ]);
   const { QUORATE_SECRET_FILE } = process.env;
   const environment = own.secret === undefined ? { QUORATE_SECRET_FILE } : {};
   const read = readConfig({ flags: {}, environment, options: settings, secret: own.secret });
   if (!read.ok) throw invalidInput(read.errors.join('; '));
   const given = withAbsolutePaths(read.config);
   const config = settings.id == null ? { ...given, id: await nameWithoutId(given) } : given;
-  return startServer(config, {
-    log: own.log ?? stderrLog(config.id, settings.logLevel == null ? 'warn' : config.logLevel),
-    fatal: own.onFatal ?? crash,
-    giveUp: own.signal,
-  });
+  const logged =
+    own.log ?? stderrLog(config.id, settings.logLevel == null ? 'warn' : config.logLevel);
+  const surroundings = { log: logged, fatal: own.onFatal ?? crash, giveUp: own.signal };
+  return withProgram(await startServer(config, surroundings), config, logged);
 }
 
 async function nameWithoutId({ data, restoreFrom }: ServerConfig): Promise<string> {

@@ -22,11 +22,9 @@ export interface ReadyOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The schema of a signal that a program gives its server. @internal */
-export const anySignal = having<AbortSignal>('an AbortSignal', { aborted: 'boolean' });
+const anySignal = having<AbortSignal>('an AbortSignal', { aborted: 'boolean' });
 
-/** Checks options that have only a signal. @internal */
-export const signalOption = optionsOf<ReadyOptions>()({ signal: v.optional(anySignal) });
+const signalOption = optionsOf<ReadyOptions>()({ signal: v.optional(anySignal) });
 
 /** Checks once whether a replica is ready. A linearizable read proves both the leader and the
  * state, whereas the status may still name a leader that has died. @internal */

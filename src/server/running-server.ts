@@ -22,6 +22,7 @@ import {
   type ClusterNodeOptions,
 } from '../cluster/wiring/cluster-node.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import type { Tags } from '../proto/client/tags.ts';
 import type { Membership } from '../raft/types.ts';
 import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
 import type { OpenedLog } from '../replica/data-directory.ts';
@@ -42,7 +43,6 @@ import { shortageIn, waitingForSpace, whenSpace } from './data-directory/full-di
 import { seedsOf } from './data-directory/repair.ts';
 import { RestoredDirectory } from './data-directory/restored-directory.ts';
 import { openLogAtStart } from './data-directory/start-log.ts';
-import type { ServerFleet } from './fleet/server-fleet.ts';
 import type { Fronts } from './fronts.ts';
 import { detectHostId } from './host-id.ts';
 import { warnOfUsers } from './process/exposure.ts';
@@ -84,7 +84,8 @@ export interface RunDeps {
   /** The parts that serve client protocols. They stay when the server restarts within its
    * process. */
   readonly fronts: Fronts;
-  readonly fleet: ServerFleet;
+  /** The server's present tags. */
+  tags: Tags;
   /** The sources of what the status reports about repairs, backups, security and settings. */
   readonly reports: Pick<ClusterNodeDeps, 'error' | 'backups' | 'security' | 'settings'>;
 }
@@ -155,8 +156,10 @@ export class RunningServer implements ServerRun {
         directory,
         gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
         diskSpace: () => disk.space(),
-        clients: () =>
-          this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, this.#localClients),
+        clients: () => {
+          const local = this.#localClients - Number(this.#node.programs.hasOwn);
+          return this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, local);
+        },
         ...deps.reports,
         secrets,
         ...((config.open || config.localAccounts.length > 0) &&
@@ -177,7 +180,7 @@ export class RunningServer implements ServerRun {
         fatal: this.#fatal,
       },
     );
-    deps.fleet.attach(this.#node);
+    this.#node.setTags(deps.tags);
     this.#fronts.memory.replica = this.#node.api;
     for (const front of this.#fronts.all) front.serve(this.#node.api);
     warnOfUsers(this.#node.api, backgroundClock, this.#log);
@@ -339,6 +342,11 @@ export class RunningServer implements ServerRun {
     return this.#node.api.status();
   }
 
+  setTags(tags: Tags): void {
+    this.#deps.tags = tags;
+    this.#node.setTags(tags);
+  }
+
   othersBackupTimes(): readonly number[] {
     return this.#node.othersBackupTimes();
   }
@@ -348,7 +356,7 @@ export class RunningServer implements ServerRun {
   }
 
   usages(): readonly Usage[] {
-    const parts = [...this.#fronts.all, this.#node.api, this.#transport, this.#deps.fleet];
+    const parts = [...this.#fronts.all, this.#node.api, this.#transport, this.#node.programs];
     return parts.flatMap((part) => part.usages?.() ?? []);
   }
 
@@ -358,7 +366,8 @@ export class RunningServer implements ServerRun {
     // An in-process client is root, because a program that runs the server can read its data
     // directory anyway.
     const isRootOnlyHere = this.#config.secret === null;
-    const client = { isOnThisHost: true, usesTls: false, isRoot: true, isRootOnlyHere, meter };
+    const path = { isOnThisHost: true, isInProcess: true, usesTls: false } as const;
+    const client = { ...path, isRoot: true, isRootOnlyHere, meter };
     this.#localClients += 1;
     const account = this.#fronts.memory.open(() => stream.close());
     serveStream(this.#fronts.grpc.apis, stream, { client, account }, () => {

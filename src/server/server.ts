@@ -9,8 +9,10 @@ import type { Log } from '../base/log.ts';
 import { Meters } from '../base/metrics/meters.ts';
 import { backgroundClock, nodeClock } from '../base/node-clock.ts';
 import { createClientDialer } from '../client/connection/client-dialer.ts';
+import type { Fleet } from '../client/types/fleet-shapes.ts';
 import { Timeline } from '../console/backend/timeline.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import { changedTags, type Tags } from '../proto/client/tags.ts';
 import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
 import { checkSystem } from '../storage/disk/node-disk.ts';
 import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
@@ -29,8 +31,6 @@ import {
   openDataDirectory,
 } from './data-directory/data-directory.ts';
 import { repairDirectory } from './data-directory/repair.ts';
-import type { Fleet } from './fleet/fleet.ts';
-import { ServerFleet } from './fleet/server-fleet.ts';
 import { createFronts } from './fronts.ts';
 import { socketsMax } from './process/open-files.ts';
 import type { Ask } from './process/terminal.ts';
@@ -88,14 +88,18 @@ export interface Server extends Fleet {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** A server without its program, which with-program.ts adds. @internal */
+export type InnerServer = Omit<Server, Exclude<keyof Fleet, 'setTags'>>;
+
 /** A server, with functions that only its own process may call. @internal */
-export interface StartedServer extends Server, Omit<Stopping, 'stop'> {
+export interface StartedServer extends InnerServer, Omit<Stopping, 'stop'> {
   /** Moves the HTTP pages for metrics and health to these addresses. Rejects if an address is not
    * allowed or not available. */
   serveMetrics(addresses: readonly string[]): Promise<void>;
   /** Sets the file from which the backup commands that this server starts read the secret. */
   useSecretFile(path: string): void;
-  readonly fleet: Pick<ServerFleet, 'replaceTags'>;
+  /** Replaces all tags, as the setting does. */
+  replaceTags(tags: Tags): void;
   readonly secret: ServerSecret;
 }
 
@@ -139,11 +143,9 @@ export async function startServer(
     security: security.status,
     settings: await settingsSummary(config),
   };
-  const fleet = new ServerFleet(config, { clock: nodeClock, log, meters });
   const secretReloads = watchSecret(secret, backgroundClock, log);
   const close = async (): Promise<void> => {
     secretReloads.cancel();
-    fleet.end();
     backups?.stop();
     security.stop();
     await security.auditFile?.close();
@@ -152,7 +154,8 @@ export async function startServer(
     await directory.close();
     await traces?.stop();
   };
-  const parts = { noted, directory, secret, sockets, security, fronts, reports, fleet };
+  const tags = config.tags ?? {};
+  const parts = { noted, directory, secret, sockets, security, fronts, reports, tags };
   const runDeps = { ...parts, config, log, fatal, ask: surroundings.ask, port: config.port };
   const supervisor: Supervisor = supervisorOf(runDeps, close);
   // The metrics port opens before the server starts. The start may take long, and the status page
@@ -169,7 +172,7 @@ export async function startServer(
   return Object.assign(serverOf(supervisor, runDeps, stop), {
     ...stopping,
     secret,
-    fleet,
+    replaceTags: (tags: Tags) => supervisor.run.setTags(tags),
     serveMetrics: (addresses: readonly string[]) => security.moveMetrics(fronts.http, addresses),
     useSecretFile: (path: string) => {
       secret.useFile(path);
@@ -205,9 +208,13 @@ function openWithSecret(
   return openDataDirectory(owner, { ...deps, accept }, giveUp);
 }
 
-function serverOf(supervisor: Supervisor, deps: RunDeps, stop: Server['stop']): Server {
+function serverOf(supervisor: Supervisor, deps: RunDeps, stop: Server['stop']): InnerServer {
   return {
-    ...deps.fleet.methods,
+    setTags: (changes) => {
+      const tags = changedTags(deps.tags, changes);
+      if (supervisor.isStopping) throw new QuorateError('STOPPING', 'the server has stopped');
+      supervisor.run.setTags(tags);
+    },
     // This is a getter, because the peer id changes when a damaged server starts over with a new
     // key.
     get peerId() {

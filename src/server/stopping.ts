@@ -22,6 +22,13 @@ export interface StopOptions {
 
 const stopOptions = optionsOf<StopOptions>()({ leave: v.optional(flag) });
 
+/** Checks the options of `stop`. As the listener of a signal, `stop` gets that signal's name.
+ * @internal */
+export function checkedStopOptions(options?: StopOptions): StopOptions {
+  const isSignal = typeof options === 'string' && options in constants.signals;
+  return stopOptions(isSignal ? undefined : options);
+}
+
 /** How a server ended. */
 export interface ServerEnd {
   /** `stopped`: on request; `removed`: by the cluster. */
@@ -68,9 +75,7 @@ export function stoppingOf(
   };
   let stopped: Promise<void> | null = null;
   const stop = async (options?: StopOptions): Promise<void> => {
-    // As the listener of a signal, `stop` gets that signal's name.
-    const isSignal = typeof options === 'string' && options in constants.signals;
-    const { leave = leaveOnStop } = stopOptions(isSignal ? undefined : options);
+    const { leave = leaveOnStop } = checkedStopOptions(options);
     stopped ??= stopOnce(leave);
     return stopped;
   };

@@ -12,6 +12,7 @@
 
 import type { UsageSource } from '../base/metrics/usage.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import type { Tags } from '../proto/client/tags.ts';
 import type { Neighbour } from '../transport/messages/greeting.ts';
 import type { KeptSecret } from '../transport/network/kept-secrets.ts';
 import type { ClientStream } from '../transport/transport.ts';
@@ -56,6 +57,7 @@ export interface ServerRun extends UsageSource {
   isReady(): Promise<boolean>;
   /** Serves a client's stream. */
   accept(stream: ClientStream): void;
+  setTags(tags: Tags): void;
   /** Resolves with `gaveUp` if the server has abandoned its unused cluster instead of opening its
    * network. The run must then be abandoned.
    * @param giveUp ends a wait for disk space */

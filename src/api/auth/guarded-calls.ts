@@ -175,13 +175,13 @@ function countedWithoutLogin({ protocol }: Guard, operation: string, method: Una
 /** Makes the check that a sender must pass before a large message is read. Only clients that have
  * logged in may send large messages, whatever the rule of the method is. */
 function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): LoginCheck {
-  const principalFor = (sender: Sender, receiver?: MessageReceiver<never>): Principal =>
+  const principalOfSender = (sender: Sender, receiver?: MessageReceiver<never>): Principal =>
     (receiver?.principal as Principal | undefined) ?? new Principal(authorizer, protocol, sender);
   return {
-    isValid: (sender, receiver) => principalFor(sender, receiver).isLoggedIn,
+    isValid: (sender, receiver) => principalOfSender(sender, receiver).isLoggedIn,
     check: (sender, receiver, answer) => {
       authorizer.local.catchUp((error) => {
-        const principal = principalFor(sender, receiver);
+        const principal = principalOfSender(sender, receiver);
         const denial = error ?? principal.denial(() => []);
         answer(denial && errorOf(authorizer.reject(principal, name, denial)));
       });
@@ -224,8 +224,17 @@ export interface CallInBatch {
   countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null;
 }
 
-function isInBatch(call: Call<never>): call is Call<never> & CallInBatch {
+function isInBatch<R>(call: Call<R>): call is Call<R> & CallInBatch {
   return 'principal' in call;
+}
+
+/** Who makes a call that no rule has checked yet. */
+export function principalFor<R>(
+  authorizer: Authorizer,
+  protocol: Protocol,
+  call: Call<R>,
+): Principal {
+  return isInBatch(call) ? call.principal : new Principal(authorizer, protocol, call);
 }
 
 /** Which state a request of any API asks for. */
@@ -282,9 +291,7 @@ class GuardedCall implements Call<never>, Admission {
   #isWatching = false;
 
   constructor(guard: Guard, { name, rule, catchesUp }: Check, call: Call<never>) {
-    this.principal = isInBatch(call)
-      ? call.principal
-      : new Principal(guard.authorizer, guard.protocol, call);
+    this.principal = principalFor(guard.authorizer, guard.protocol, call);
     this.mustCatchUp = catchesUp;
     this.operation = name;
     this.#guard = guard;

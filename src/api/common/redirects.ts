@@ -56,8 +56,8 @@ export interface RedirectedClient {
   /** Whether the client has called a method that is not one of those for operators
    * (`forOperators`). */
   readonly usesData: boolean;
-  /** Whether the client is taking a backup, or all its open calls are answered by this server
-   * without a leader. After a move such work would begin again, and in an outage never end. */
+  /** Whether the client is taking a backup, carries a program's messages, or all its open calls are
+   * answered by this server without a leader. After a move such work would begin again, and in an outage never end. */
   readonly needsThisServer: boolean;
   /** Tells the client that the cluster's status has changed, so that it may choose another
    * server. */
@@ -167,7 +167,7 @@ export class Redirects {
     let sent = 0;
     for (const client of clients) {
       const { clientId, hasReaders } = client;
-      if (!hasReaders || this.#sentAt.has(clientId)) continue;
+      if (!hasReaders || this.#sentAt.has(clientId) || client.needsThisServer) continue;
       this.#sentAt.set(clientId, now);
       sent += 1;
       client.goAway(fullDisk, addresses, false);

@@ -19,6 +19,7 @@ import { sessionMethods } from './batch/sessions.ts';
 import { grpcError, type Methods, malformed } from './calls.ts';
 import { type ConsoleLink, clusterMethods } from './methods/cluster-methods.ts';
 import { groupMethods } from './methods/group-methods.ts';
+import { joinMethod } from './methods/join.ts';
 import { keyMethods } from './methods/key-methods.ts';
 import { leaseMethods } from './methods/lease-methods.ts';
 import { lockMethods } from './methods/lock-methods.ts';
@@ -56,6 +57,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     ...keyMethods(backend, operations),
     watch: watchMethod(backend),
     watchMembers: watchMembersMethod(backend),
+    join: joinMethod(backend),
     ...treeMethods({ ...backend, log }),
     ...znodeMethods({ ...backend, log }),
     ...leaseMethods(backend),

@@ -24,9 +24,7 @@ import {
   type TransferPosition,
 } from '../../transport/messages/transfer-position.ts';
 import { takes } from '../arguments.ts';
-import { MemberLists } from '../readers/member-lists.ts';
 import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.ts';
-import type { MemberWatch, WatchMembersOptions } from '../types/member-shapes.ts';
 import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.ts';
 import { type Caller, unexpectedReply } from './caller.ts';
 
@@ -55,20 +53,6 @@ export class OperatorCalls {
    */
   async status(options?: CallOptions): Promise<ClusterStatus> {
     return statusOf(await this.#caller.ask(methods.status, {}, takes.status.options(options)));
-  }
-
-  /**
-   * Returns a `join` for each member that runs now, and then all changes, as the server in use sees
-   * them. Works without a leader. A loop that falls behind skips to the present state.
-   * @example
-   * for await (const { type, member } of client.watchMembers()) {
-   *   console.log(type, member.name, member.tags);
-   * }
-   */
-  watchMembers(options?: WatchMembersOptions): MemberWatch {
-    const { signal } = takes.watchMembers.options(options);
-    this.#caller.begin();
-    return new MemberLists(this.#caller.core, signal).events;
   }
 
   /**

@@ -106,7 +106,7 @@ export interface LinkHandlers {
 }
 
 /** What the link works with. */
-interface LinkDeps {
+export interface LinkDeps {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly dialer: ClientDialer;

@@ -4,7 +4,7 @@
  */
 
 import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.ts';
-import type { ClusterMember } from '../../proto/client/member-events.ts';
+import type { MemberChanges } from '../../proto/client/member-events.ts';
 import { MemberEvents } from './member-watch.ts';
 import { Reader, type ReaderDeps } from './reader.ts';
 
@@ -27,7 +27,6 @@ export class MemberLists extends Reader<never> {
   }
 
   protected take(response: Uint8Array): void {
-    const { members } = responseOf(methods.watchMembers.responseType, response);
-    this.events.update(members as readonly ClusterMember[]);
+    this.events.update(responseOf(methods.watchMembers.responseType, response) as MemberChanges);
   }
 }

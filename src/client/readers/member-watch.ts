@@ -1,12 +1,12 @@
 /**
- * The events of members, for the program of an embedded server and for a client. Both get whole
- * lists of members, and keep only the newest.
+ * The events of members, for the program of an embedded server and for a client. It keeps only
+ * the present members, and what its program was told.
  *
  * Invariant: the memory of a watch does not grow while its program does not read.
  */
 
 import {
-  type ClusterMember,
+  type MemberChanges,
   type MemberEvent,
   ToldMembers,
 } from '../../proto/client/member-events.ts';
@@ -20,7 +20,6 @@ export class MemberEvents implements MemberWatch {
   readonly #told = new ToldMembers();
   readonly #ended: () => void;
   readonly #abort: AbortWatch | null = null;
-  #members: readonly ClusterMember[] = [];
   /** Wake the calls of `next` that wait for a change. */
   readonly #waiting: (() => void)[] = [];
   #isOpen = true;
@@ -33,16 +32,23 @@ export class MemberEvents implements MemberWatch {
     else if (signal) this.#abort = new AbortWatch(signal, () => this.close(abortReason(signal)));
   }
 
-  update(members: readonly ClusterMember[]): void {
-    this.#members = members;
-    for (const wake of this.#waiting.splice(0)) wake();
+  update(changes: MemberChanges): void {
+    this.#told.update(changes);
+    this.#wake();
+  }
+
+  /** Reports that the program with this name, which reads the events, may have missed some
+   * broadcasts. */
+  missed(name: string): void {
+    this.#told.missed(name);
+    this.#wake();
   }
 
   async next(): Promise<Result> {
     // The first wait lets a signal that was aborted from the start end the watch.
     await Promise.resolve();
     while (this.#isOpen) {
-      const event = this.#told.next(this.#members);
+      const event = this.#told.next();
       // The program gets a copy, because it may change what it gets.
       if (event !== null) return { done: false, value: structuredClone(event) };
       await new Promise<void>((wake) => this.#waiting.push(wake));
@@ -59,7 +65,7 @@ export class MemberEvents implements MemberWatch {
     this.#isOpen = false;
     this.#error = error;
     this.#abort?.stop();
-    this.update([]);
+    this.#wake();
     this.#ended();
   }
 
@@ -74,5 +80,9 @@ export class MemberEvents implements MemberWatch {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
+  }
+
+  #wake(): void {
+    for (const wake of this.#waiting.splice(0)) wake();
   }
 }

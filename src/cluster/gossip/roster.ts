@@ -126,6 +126,7 @@ export class Roster {
     const { zone = null, tags = {}, startedAt = 0 } = gossip.record(peerId) ?? {};
     const health = this.#shown.get(peerId)?.health ?? 'unknown';
     const addresses = peers.addressesOf(peerId);
-    return { name, memberId, peerId, addresses, zone, tags, startedAt, health };
+    const named = { name, kind: 'server', server: name } as const;
+    return { ...named, memberId, peerId, addresses, zone, tags, startedAt, health };
   }
 }

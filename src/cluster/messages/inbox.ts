@@ -4,12 +4,17 @@
  * and are lost when a link breaks. So a gap is waited for briefly, and then skipped.
  *
  * Invariant: the messages of a sender are delivered at most once, and in the order in which they
- * were sent. A message that comes after its gap was skipped is dropped.
+ * were sent. A skipped gap is reported in its place, and a message that comes after that is dropped.
  */
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
-import { bytesOf, costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.ts';
+import {
+  bytesOf,
+  costOf,
+  type Message,
+  type MessageEnvelope,
+} from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import { MessageLane } from './message-lane.ts';
 
@@ -17,11 +22,14 @@ import { MessageLane } from './message-lane.ts';
  * continents. */
 const gapMillis = 250;
 
+/** A process numbers its streams from a random start, and has fewer than this many. So an id that
+ * is just below the present one is of an older stream, and any other is of a newer one. */
+const streamsMax = 2 ** 16;
+
 /** The stream of one sender. A sender that has restarted has a new stream, and is heard at once. */
 interface Source {
   readonly stream: number;
-  /** The sender's previous stream, whose late messages must not end this one. */
-  readonly former: number | null;
+  readonly peer: PeerId;
   /** The positions of the next message to accept, and of the next to deliver. */
   next: number;
   delivered: number;
@@ -34,7 +42,11 @@ export interface InboxDeps {
   readonly clock: Clock;
   /** The most memory of waiting messages. The senders' windows normally keep it far lower. */
   readonly bytesMax: number;
-  readonly deliver: (envelope: MessageEnvelope) => void;
+  readonly deliver: (from: PeerId, message: Message) => void;
+  /** Called in the place of messages that are missing, or may be because a new stream begins. */
+  readonly lost: (from: PeerId, isNewStream: boolean) => void;
+  /** Whether nothing may be delivered now. `resume` is to be called when that changes. */
+  readonly isHeld: () => boolean;
   readonly ack: (peer: PeerId, stream: number, position: number) => void;
   readonly dropped: () => void;
 }
@@ -46,12 +58,13 @@ export class Inbox {
   overflows = 0;
   readonly #deps: InboxDeps;
   readonly #sources = new Map<PeerId, Source>();
-  readonly #ready = new Queue<readonly [Source, MessageEnvelope]>();
+  readonly #ready = new Queue<readonly [Source, MessageEnvelope | 'gap' | 'newStream']>();
   readonly #lane: MessageLane;
+  #isDelivering = false;
 
   constructor(deps: InboxDeps) {
     this.#deps = deps;
-    this.#lane = new MessageLane(deps.clock, () => this.#deliver());
+    this.#lane = new MessageLane(deps.clock, () => this.resume());
   }
 
   received(envelope: MessageEnvelope): void {
@@ -69,7 +82,19 @@ export class Inbox {
     this.bytes += bytesOf(message);
     source.early.set(position, envelope);
     this.#accept(source);
-    this.#deliver();
+    this.resume();
+  }
+
+  /** Delivers what is ready, as far as this turn of the event loop has time. */
+  resume(): void {
+    // A delivery may lead here again.
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
+    try {
+      while (this.#ready.length > 0 && !this.#deps.isHeld() && this.#deliverNext());
+    } finally {
+      this.#isDelivering = false;
+    }
   }
 
   /** Forgets the senders for which `isGone` holds. Their waiting messages are still delivered. */
@@ -88,11 +113,11 @@ export class Inbox {
   #sourceOf({ from, stream }: MessageEnvelope): Source | null {
     const known = this.#sources.get(from);
     if (known?.stream === stream) return known;
-    if (known?.former === stream) return null;
+    if (known !== undefined && (known.stream - stream) >>> 0 < streamsMax) return null;
     while (known !== undefined && known.early.size > 0) this.#skipGap(known);
-    const former = known?.stream ?? null;
-    const source = { stream, former, next: 0, delivered: 0, early: new Map(), timer: null };
+    const source = { stream, peer: from, next: 0, delivered: 0, early: new Map(), timer: null };
     this.#sources.set(from, source);
+    if (known !== undefined) this.#ready.push([source, 'newStream']);
     return source;
   }
 
@@ -109,25 +134,30 @@ export class Inbox {
     if (early.size === 0) return;
     source.timer ??= afterEvents(this.#deps.clock, gapMillis, () => {
       this.#skipGap(source);
-      this.#deliver();
+      this.resume();
     });
   }
 
   #skipGap(source: Source): void {
     source.next = source.early.keys().reduce((least, one) => Math.min(least, one));
+    this.#ready.push([source, 'gap']);
     this.#accept(source);
   }
 
-  #deliver(): void {
-    for (let next = this.#ready.at(0); next !== undefined; next = this.#ready.at(0)) {
-      const [source, envelope] = next;
-      const cost = costOf(envelope.message);
-      if (!this.#lane.take(cost)) return;
-      this.#ready.shift();
-      this.bytes -= bytesOf(envelope.message);
-      source.delivered = envelope.position + cost;
-      if (envelope.message.kind !== 'probe') this.#deps.deliver(envelope);
-      if (envelope.wantsAck) this.#deps.ack(envelope.from, source.stream, source.delivered);
+  /** @returns false: this turn has no time left */
+  #deliverNext(): boolean {
+    const [source, next] = this.#ready.at(0) as [Source, MessageEnvelope | 'gap' | 'newStream'];
+    if (typeof next !== 'string' && !this.#lane.take(costOf(next.message))) return false;
+    this.#ready.shift();
+    if (typeof next === 'string') {
+      this.#deps.lost(source.peer, next === 'newStream');
+      return true;
     }
+    const { message, position, wantsAck } = next;
+    this.bytes -= bytesOf(message);
+    source.delivered = position + costOf(message);
+    if (message.kind !== 'probe') this.#deps.deliver(source.peer, message);
+    if (wantsAck) this.#deps.ack(source.peer, source.stream, source.delivered);
+    return true;
   }
 }

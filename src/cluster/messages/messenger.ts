@@ -2,27 +2,25 @@
  * Carries the messages of programs between members, without the log. Each goes straight to its
  * receivers, and a broadcast is encoded once for all of them. Where two members have no link, one
  * is dialled, and a third member relays meanwhile. outbox.ts and inbox.ts keep the order and the
- * limits; server/fleet knows what the bytes mean.
+ * limits; hub.ts knows the programs.
  *
  * Invariant: only members send and relay messages. Source: docs/adr/0002.
  */
 
 import type { Clock } from '../../base/clock.ts';
 import { Meters } from '../../base/metrics/meters.ts';
-import type { Usage } from '../../base/metrics/usage.ts';
 import type { Rng } from '../../base/rng.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import {
   decodeEnvelope,
   encodeEnvelope,
   type Message,
-  type MessageEnvelope,
   type RoutedEnvelope,
 } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
 import type { Gossip } from '../gossip/gossip.ts';
 import type { Members, Roster } from '../gossip/roster.ts';
-import { Inbox } from './inbox.ts';
+import { Inbox, type InboxDeps } from './inbox.ts';
 import { Outbox, type Outgoing, type Place } from './outbox.ts';
 
 /** The most members that relay one frame. The first may lack a link too. */
@@ -43,28 +41,27 @@ export interface MessengerDeps {
 }
 
 export class Messenger {
-  /** Receives each message for this server. It must not throw. */
-  onMessage: (envelope: MessageEnvelope) => void = () => {};
+  readonly inbox: Inbox;
   readonly #deps: MessengerDeps;
-  readonly #bytesMax: number;
   readonly #counts: Meters['messages'];
   readonly #outbox: Outbox;
-  readonly #inbox: Inbox;
   /** The last members that were compared, and when each live one had started. */
   #seen: Members | null = null;
   #runs: ReadonlyMap<PeerId, number> = new Map();
   /** The members of which gossip has not heard yet, as after a start. They probably run,
    * so their messages wait until that is known. */
   #unknown: ReadonlySet<PeerId> = new Set();
-  #overflows = 0;
   #isStopped = false;
 
-  /** @param bytesMax the limit of the outbox, and that of the inbox */
-  constructor(bytesMax: number, deps: MessengerDeps) {
+  /** @param bytesMax the limit of the inbox. @param receiver gets what arrives, and must not throw */
+  constructor(
+    bytesMax: number,
+    deps: MessengerDeps,
+    receiver: Pick<InboxDeps, 'deliver' | 'lost' | 'isHeld'>,
+  ) {
     const { clock, rng, transport, gossip } = deps;
     const from = transport.self;
     this.#deps = deps;
-    this.#bytesMax = bytesMax;
     this.#counts = (deps.meters ?? new Meters(clock)).messages;
     const dropped = (): void => {
       this.#counts.dropped += 1;
@@ -77,13 +74,10 @@ export class Messenger {
       isHeld: (peer) => this.#unknown.has(peer),
       transmit: (message, places) => this.#transmit(message, places),
     });
-    this.#inbox = new Inbox({
+    this.inbox = new Inbox({
       clock,
       bytesMax,
-      deliver: (envelope) => {
-        this.#counts.received += 1;
-        this.onMessage(envelope);
-      },
+      ...receiver,
       ack: (to, stream, position) => {
         this.#route({ type: 'ack', from, to, hops: 0, stream, position }, from);
       },
@@ -92,24 +86,13 @@ export class Messenger {
     deps.roster.onChanged(() => this.#membersChanged());
   }
 
-  /** Whether the outbox takes a message of this kind. Answers may fill it twice as far as other
-   * messages, so that a program that floods still answers calls. */
-  hasRoom(kind: Message['kind']): boolean {
-    const isAnswer = kind === 'reply' || kind === 'failure';
-    if (this.#outbox.bytes < this.#bytesMax * (isAnswer ? 2 : 1)) return true;
-    this.#overflows += 1;
-    return false;
-  }
-
-  /** Sends a message to members, which may include this server.
-   * @returns false: the outbox is full, and nothing was sent */
-  send(peers: readonly PeerId[], outgoing: Outgoing): boolean {
-    if (this.#isStopped || !this.hasRoom(outgoing.message.kind)) return false;
+  /** Sends a message to members, which may include this server. */
+  send(peers: readonly PeerId[], outgoing: Outgoing): void {
+    if (this.#isStopped)
+      return outgoing.done?.(peers.map((peer) => ({ peer, reason: 'unreachable' })));
     // A member that has just restarted must get this message on its new stream.
     this.#membersChanged();
-    this.#counts.sent += 1;
     this.#outbox.send(peers, outgoing);
-    return true;
   }
 
   /** Handles frames of the channel `messages`. @throws WireError for bytes that are no frame */
@@ -120,10 +103,10 @@ export class Messenger {
     for (const frame of frames) {
       const envelope = decodeEnvelope(frame);
       if (envelope.type === 'shared') {
-        const { receivers, sender, message } = envelope;
+        const { receivers, message } = envelope;
         const own = receivers.find(({ memberId }) => memberId === peers.self.memberId);
         const route = { from: peer, to: transport.self, hops: 0 };
-        if (own) this.#received({ type: 'message', ...route, ...own, sender, message });
+        if (own) this.#received({ type: 'message', ...route, ...own, message });
       } else if (envelope.to === transport.self) this.#received(envelope);
       else if (!this.#route({ ...envelope, hops: envelope.hops + 1 }, peer)) {
         this.#counts.dropped += 1;
@@ -131,31 +114,22 @@ export class Messenger {
     }
   }
 
-  usages(): readonly Usage[] {
-    const common = { unit: 'bytes', limit: this.#bytesMax } as const;
-    const { bytes, overflows } = this.#inbox;
-    return [
-      { name: 'messages-out', ...common, used: this.#outbox.bytes, overflows: this.#overflows },
-      { name: 'messages-in', ...common, used: bytes, overflows },
-    ];
-  }
-
   stop(): void {
     this.#isStopped = true;
     this.#outbox.close(() => true);
-    this.#inbox.stop();
+    this.inbox.stop();
   }
 
   #received(envelope: RoutedEnvelope): void {
     if (this.#isStopped) return;
-    if (envelope.type === 'message') this.#inbox.received(envelope);
+    if (envelope.type === 'message') this.inbox.received(envelope);
     else this.#outbox.acked(envelope.from, envelope.stream, envelope.position);
   }
 
   /** @returns the receivers to which there is no way */
   #transmit(message: Message, places: readonly Place[]): readonly PeerId[] {
     const { transport, peers } = this.#deps;
-    const [from, sender] = [transport.self, peers.self.name];
+    const from = transport.self;
     const receivers: (Place & { memberId: number })[] = [];
     const lost: PeerId[] = [];
     for (const place of places) {
@@ -164,12 +138,12 @@ export class Messenger {
       const isShared = message.kind === 'broadcast' && transport.isLinked(to);
       const memberId = isShared ? peers.peerHandshake(to)?.memberId : null;
       if (memberId != null) receivers.push({ memberId, ...place });
-      else if (!this.#route({ type: 'message', from, hops: 0, sender, message, ...place }, from)) {
+      else if (!this.#route({ type: 'message', from, hops: 0, message, ...place }, from)) {
         lost.push(to);
       }
     }
     if (receivers.length === 0) return lost;
-    const frames = [encodeEnvelope({ type: 'shared', receivers, sender, message })];
+    const frames = [encodeEnvelope({ type: 'shared', receivers, message })];
     for (const { to } of receivers) if (!transport.send(to, 'messages', frames)) lost.push(to);
     return lost;
   }
@@ -205,6 +179,6 @@ export class Messenger {
     const isOver = (peer: PeerId) => !runs.has(peer) || hasRestarted(peer);
     this.#outbox.close((peer) => !this.#unknown.has(peer) && isOver(peer));
     this.#outbox.resume();
-    this.#inbox.forget((peer) => !members.value.some(({ peerId }) => peerId === peer));
+    this.inbox.forget((peer) => !members.value.some(({ peerId }) => peerId === peer));
   }
 }

@@ -3,17 +3,18 @@
  * much is on its way or waits there, and the rest waits here. So a flood slows its sender down, and
  * fills no other server's memory. Nothing is sent twice.
  *
- * Invariant: a receiver that takes nothing holds up the others for at most `stalledMillis`.
+ * Invariants: a receiver that takes nothing holds up the others for at most `stalledMillis`. A
+ * message that is lost or dropped leaves a hole in its stream, and a later frame shows that hole.
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
 import type { Rng } from '../../base/rng.ts';
-import { bytesOf, costOf, type Message } from '../../transport/messages/envelope-codec.ts';
+import { costOf, type Message } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import { MessageLane } from './message-lane.ts';
 
-/** How often a receiver with a full window is asked for an acknowledgement, milliseconds. The last
+/** How often a receiver that has not acknowledged everything is asked to, milliseconds. The last
  * messages or their acknowledgement may have been lost with a link. */
 const probeMillis = 250;
 
@@ -21,7 +22,7 @@ const probeMillis = 250;
  * notices a death sooner, so this concerns a member that runs but cannot be served. */
 const stalledMillis = 5000;
 
-const probe: Message = { kind: 'probe', id: 0, topic: '', data: new Uint8Array() };
+const probe: Message = { sender: '', kind: 'probe', id: 0, topic: '', data: new Uint8Array() };
 
 /** A receiver to which a message was not sent. `stalled`: it takes no messages. `unreachable`:
  * there is no way to it, or it has stopped. */
@@ -35,8 +36,6 @@ export interface Outgoing {
   readonly message: Message;
   /** Called once, when the message has left for all its receivers, except for `misses`. */
   readonly done?: (misses: readonly Miss[]) => void;
-  /** Whether a message that had to wait is still to be sent. @default it is */
-  readonly isWanted?: () => boolean;
 }
 
 /** Where a message stands in the stream to one of its receivers. */
@@ -82,21 +81,20 @@ export interface OutboxDeps {
 }
 
 export class Outbox {
-  /** The memory of all messages that wait. A broadcast counts once. */
-  bytes = 0;
   readonly #deps: OutboxDeps;
   readonly #streams = new Map<PeerId, Stream>();
   readonly #lane: MessageLane;
+  #lastId: number | null = null;
 
   constructor(deps: OutboxDeps) {
     this.#deps = deps;
     this.#lane = new MessageLane(deps.clock, () => this.resume());
   }
 
-  /** Sends a message to each of `peers`, at least one, after all earlier messages to that peer. */
+  /** Sends a message to each of `peers`, after all earlier messages to that peer. */
   send(peers: readonly PeerId[], outgoing: Outgoing): void {
+    if (peers.length === 0) return outgoing.done?.([]);
     const item = { outgoing, misses: [], waits: peers.length };
-    this.bytes += bytesOf(outgoing.message);
     const streams = peers.map((peer) => this.#streams.get(peer) ?? this.#open(peer));
     for (const stream of streams) stream.queue.push(item);
     for (const stream of streams) this.#flush(stream);
@@ -121,7 +119,8 @@ export class Outbox {
 
   #open(peer: PeerId): Stream {
     const start = { sent: 0, acked: 0, asked: 0, blockedMillis: 0, timer: null };
-    const stream = { id: this.#deps.rng.uint32(), peer, queue: new Queue<Item>(), ...start };
+    this.#lastId = ((this.#lastId ?? this.#deps.rng.uint32()) + 1) >>> 0;
+    const stream = { id: this.#lastId, peer, queue: new Queue<Item>(), ...start };
     this.#streams.set(peer, stream);
     return stream;
   }
@@ -136,10 +135,10 @@ export class Outbox {
     if (this.#deps.isHeld(stream.peer)) return;
     for (let item = stream.queue.at(0); item !== undefined; item = stream.queue.at(0)) {
       if (this.#isFull(stream)) return this.#blocked(stream);
-      const { message, isWanted } = item.outgoing;
+      const { message } = item.outgoing;
       if (!this.#lane.take(costOf(message))) return;
       const streams = [stream, ...this.#alsoReady(item, stream)];
-      const lost = isWanted?.() === false ? [] : this.#transmit(message, streams);
+      const lost = this.#transmit(message, streams);
       for (const one of streams) one.queue.shift();
       for (const one of streams)
         this.#left(item, one, lost.includes(one.peer) ? 'unreachable' : null);
@@ -162,13 +161,18 @@ export class Outbox {
 
   #blocked(stream: Stream): void {
     if (stream.blockedMillis >= stalledMillis) {
+      stream.sent += Math.sign(stream.queue.length);
       for (const item of stream.queue.drain()) this.#left(item, stream, 'stalled');
     }
+    this.#probeLater(stream);
+  }
+
+  #probeLater(stream: Stream): void {
     stream.timer ??= this.#deps.clock.after(probeMillis, () => {
       stream.timer = null;
+      if (stream.acked < stream.sent) this.#transmit(probe, [stream]);
       if (!this.#isFull(stream)) return this.#flush(stream);
       stream.blockedMillis += probeMillis;
-      this.#transmit(probe, [stream]);
       this.#blocked(stream);
     });
   }
@@ -182,9 +186,12 @@ export class Outbox {
       return { to: one.peer, stream: one.id, position: one.sent, wantsAck: wantsAck(one) };
     });
     const lost = this.#deps.transmit(message, places);
-    for (const stream of streams.filter(({ peer }) => !lost.includes(peer))) {
-      if (wantsAck(stream)) stream.asked = stream.sent + cost;
-      stream.sent += cost;
+    for (const stream of streams) {
+      const isLost = lost.includes(stream.peer);
+      if (!isLost && wantsAck(stream)) stream.asked = stream.sent + cost;
+      // The hole of a message that has not left is small, so that it does not fill the window.
+      stream.sent += isLost ? Number(message !== probe) : cost;
+      this.#probeLater(stream);
     }
     return lost;
   }
@@ -195,8 +202,6 @@ export class Outbox {
       item.misses.push({ peer, reason });
       this.#deps.dropped();
     }
-    if (--item.waits > 0) return;
-    this.bytes -= bytesOf(item.outgoing.message);
-    item.outgoing.done?.(item.misses);
+    if (--item.waits === 0) item.outgoing.done?.(item.misses);
   }
 }

@@ -68,7 +68,7 @@ import { ActivePolicy } from '../membership/active-policy.ts';
 import { type ClusterReplica, MembershipRunner } from '../membership/membership-runner.ts';
 import { type HandoverCaller, OrderlyStop } from '../membership/orderly-stop.ts';
 import type { MembershipPolicy } from '../membership/planner/policy.ts';
-import { Messenger } from '../messages/messenger.ts';
+import { Hub } from '../messages/hub.ts';
 import { Control, type ControlDeps } from '../operator/control.ts';
 import { Operator } from '../operator/operator.ts';
 import { replicaApi } from './replica-api.ts';
@@ -171,7 +171,7 @@ interface Part {
 export class ClusterNode {
   readonly api: ReplicaApi;
   readonly roster: Roster;
-  readonly messenger: Messenger;
+  readonly programs: Hub;
   readonly strangers: Strangers;
   readonly #options: ClusterNodeOptions;
   readonly #deps: ClusterNodeDeps;
@@ -228,7 +228,7 @@ export class ClusterNode {
     this.roster = new Roster({ clock, self: transport.self, gossip, peers });
     const { messageBytesMax = 16 * 1024 * 1024 } = options;
     const messaging = { ...world, gossip, roster: this.roster, meters: deps.meters };
-    this.messenger = new Messenger(messageBytesMax, messaging);
+    this.programs = new Hub(messageBytesMax, messaging);
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
     this.seeds = seeds;
@@ -275,6 +275,7 @@ export class ClusterNode {
       gossip: this.#gossip,
       leaders: this.#leaders,
       roster: this.roster,
+      programs: this.programs,
       changes: this.#changes,
       operator: new Operator({ control: this.#control, replica, status, policy: this.#policy }),
       control: this.#control,
@@ -291,7 +292,7 @@ export class ClusterNode {
       this.#peers,
       this.#gossip,
       this.#report,
-      this.messenger,
+      this.programs,
       this.#control,
       this.#search,
       this.#bootstrapRunner,
@@ -334,11 +335,13 @@ export class ClusterNode {
     this.#became({ membership, opened, lastIndex: null });
   }
 
-  /** Gives away this server's leadership and vote before it stops, as far as possible, and then
-   * calls `done`. The caller limits the time, and then calls `stop`. */
+  /** Gives away this server's programs, leadership and vote before it stops, as far as possible,
+   * and then calls `done`. The caller limits the time, and then calls `stop`. */
   handOver(caller: HandoverCaller, done: () => void): void {
-    if (this.#removedAt === null) this.#handover.begin(caller, done);
-    else done();
+    this.programs.drain(() => {
+      if (this.#removedAt === null && !this.#isStopped) this.#handover.begin(caller, done);
+      else done();
+    });
   }
 
   /** Stops the node: answers waiting requests, and closes the log and the network. */
@@ -515,7 +518,7 @@ export class ClusterNode {
   #frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
     try {
       if (channel === 'gossip') this.#gossip.frames(peer, frames);
-      else if (channel === 'messages') this.messenger.frames(peer, frames);
+      else if (channel === 'messages') this.programs.messenger.frames(peer, frames);
       else if (channel === 'control') for (const frame of frames) this.#control.frame(peer, frame);
       else this.#replica?.frames(peer, channel, frames);
     } catch (error) {

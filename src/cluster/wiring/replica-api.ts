@@ -34,6 +34,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly leaders: Pick<LeaderTracker, 'leaderless' | 'longOutages'>;
   readonly changes: ChangeNotifier;
   readonly roster: ReplicaApi['roster'];
+  readonly programs: ReplicaApi['programs'];
   readonly operator: Operator;
   readonly control: Pick<Control, 'askMember' | 'memberMethods'>;
   readonly meters?: Meters | undefined;
@@ -165,6 +166,7 @@ function reports(deps: ReplicaApiDeps) {
   return {
     status: deps.status,
     roster: deps.roster,
+    programs: deps.programs,
     details: () => detailsOf(deps),
     usages: () => replica()?.usages() ?? [],
     // A server that joins again after an eviction has set its users aside, but still has metrics of

@@ -32,8 +32,11 @@ function membersOf(request: NamesRequest, view: View) {
   const [find, from] = [finderOf(nameOf(request.text)), nameOf(request.from)];
   const { members } = view.replica.roster;
   if (!members.ok) throw failure(members.error);
-  const all = members.value
-    .map((member) => ({ server: '', ...member, tags: tagsText(member.tags, ', ') }))
+  const feed = view.replica.programs.watch(() => {});
+  const { members: servers = [], programs = [] } = feed.take() ?? {};
+  feed.stop();
+  const all = [...servers, ...programs.filter(({ health }) => health !== 'left')]
+    .map((member) => ({ ...member, tags: tagsText(member.tags, ', ') }))
     .filter(({ name, server, tags }) => find(utf8Text(`${name}\n${server}\n${tags}`)) >= 0);
   const rest = all
     .map((member) => ({ ...member, id: utf8Text(member.name) }))

@@ -35,6 +35,8 @@ export interface ClientPath {
   /** True if the client has proved that it has the secret of the cluster, or runs in the server's
    * process. */
   readonly isRoot?: boolean;
+  /** True if the client runs in the server's process. */
+  readonly isInProcess?: true;
   /** True if the client runs in the process of a server that has no secret. Other servers take the
    * client for an anonymous one. */
   readonly isRootOnlyHere?: boolean;

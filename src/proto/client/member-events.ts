@@ -8,17 +8,21 @@
 
 import type { Tags } from './tags.ts';
 
-/** A member of the cluster, as gossip knows it. */
+/** A server of the cluster, or a program that has joined it. */
 export interface ClusterMember {
-  /** The server's setting `id`. */
+  /** A server's setting `id`, or a program's `client.name`. */
   readonly name: string;
+  /** A `program` has 0, empty texts and null for what only servers have. */
+  readonly kind: 'server' | 'program';
+  /** The name of the server that a program uses; a server's own. A move is no event. */
+  readonly server: string;
   readonly memberId: number;
   readonly peerId: string;
   /** The addresses at which the server is reached, `host:port`. */
   readonly addresses: readonly string[];
   readonly zone: string | null;
   readonly tags: Tags;
-  /** When the server started, by its own clock, milliseconds since 1970. */
+  /** When the member started, by its own clock, milliseconds since 1970. */
   readonly startedAt: number;
   /** A member that is only suspected counts as `alive`. No event has `unknown`. */
   readonly health: 'alive' | 'dead' | 'left' | 'unknown';
@@ -30,37 +34,75 @@ export interface MemberEvent {
    * - `join`: the member runs, and is new to this reader or has left before.
    * - `update`: its tags have changed, or it has restarted before a failure was noticed.
    * - `fail`: it does not answer.
-   * - `recover`: it answers again after `fail`.
+   * - `recover`: it answers again after `fail`. For the reader's own member, also without `fail`:
+   *   the reader may have missed broadcasts.
    * - `leave`: it has stopped in order, or is no longer a member.
    */
   readonly type: 'join' | 'update' | 'fail' | 'recover' | 'leave';
   readonly member: ClusterMember;
 }
 
-/** What one reader was told about the members. @internal */
+/** A response of WatchMembers. @internal */
+export interface MemberChanges {
+  /** All servers. */
+  readonly members: readonly ClusterMember[];
+  /** The programs that have changed, or with `isWhole` all. */
+  readonly programs: readonly ClusterMember[];
+  readonly isWhole: boolean;
+}
+
+/** The present members, and what one reader was told about them. @internal */
 export class ToldMembers {
+  readonly #present = new Map<string, ClusterMember>();
+  #servers: readonly ClusterMember[] = [];
   /** The members that have joined and not left, by name. */
   readonly #told = new Map<string, ClusterMember>();
+  /** The names for which an event may be due. */
+  readonly #changed = new Set<string>();
+  /** The reader's own name, if it has missed broadcasts since its last `recover`. */
+  #missed: string | null = null;
 
-  /** The next event that brings the reader closer to `members`; null: it knows all.
-   * @param members each name at most once */
-  next(members: readonly ClusterMember[]): MemberEvent | null {
-    const event = this.#difference(members);
-    if (event?.type === 'leave') this.#told.delete(event.member.name);
-    else if (event !== null) this.#told.set(event.member.name, event.member);
-    return event;
+  /** The present members, for a reader that begins now. */
+  get whole(): MemberChanges {
+    const programs = [...this.#present.values()].filter(({ kind }) => kind === 'program');
+    return { members: this.#servers, programs, isWhole: true };
   }
 
-  #difference(members: readonly ClusterMember[]): MemberEvent | null {
-    for (const member of members) {
-      const type = changeOf(this.#told.get(member.name), member);
-      if (type !== null) return { type, member };
+  update({ members, programs, isWhole }: MemberChanges): void {
+    for (const { name } of isWhole ? [...this.#present.values()] : this.#servers) this.#set(name);
+    this.#servers = members.map((one) => ({ ...one, kind: 'server', server: one.name }));
+    for (const one of this.#servers) this.#set(one.name, one);
+    for (const one of programs) this.#set(one.name, one.health === 'left' ? undefined : one);
+  }
+
+  /** Makes a `recover` of the reader's own member due. */
+  missed(name: string): void {
+    this.#missed = name;
+  }
+
+  /** The next event that brings the reader closer to the present; null: it knows all. */
+  next(): MemberEvent | null {
+    for (const name of this.#changed) {
+      this.#changed.delete(name);
+      const told = this.#told.get(name);
+      const member = this.#present.get(name) ?? (told && { ...told, health: 'left' });
+      const type = member && changeOf(told, member);
+      if (!type) continue;
+      if (type === 'leave') this.#told.delete(name);
+      else this.#told.set(name, member);
+      return { type, member };
     }
-    const names = new Set(members.map(({ name }) => name));
-    for (const member of this.#told.values()) {
-      if (!names.has(member.name)) return { type: 'leave', member: { ...member, health: 'left' } };
-    }
-    return null;
+    const own = this.#missed === null ? undefined : this.#told.get(this.#missed);
+    if (own?.health !== 'alive') return null;
+    this.#missed = null;
+    return { type: 'recover', member: own };
+  }
+
+  #set(name: string, member?: ClusterMember): void {
+    if (member === undefined) this.#present.delete(name);
+    else this.#present.set(name, member);
+    if (member !== undefined || this.#told.has(name)) this.#changed.add(name);
+    else this.#changed.delete(name);
   }
 }
 

@@ -1,8 +1,10 @@
 /**
- * Tags: a few names and values by which a server describes itself to the other members. They travel
+ * Tags: a few names and values by which a member describes itself to the others. A server's travel
  * in its signed record, so they are small.
  */
 
+import { isPlain } from '../../base/arguments.ts';
+import { invalidInput } from '../../base/errors.ts';
 import { isOneLine, oneLine } from '../../base/text/one-line.ts';
 import { utf8Length } from '../../base/text/utf8.ts';
 
@@ -32,6 +34,17 @@ export function whyNoTags(tags: Readonly<Record<string, unknown>>): string | nul
     bytes += name.length + utf8Length(value);
   }
   return bytes > tagBytesMax ? `the tags have ${bytes} bytes, at most ${tagBytesMax}` : null;
+}
+
+/** The tags after a program's changes, in which null removes a tag.
+ * @throws QuorateError BAD_REQUEST @internal */
+export function changedTags(tags: Tags, changes: unknown): Tags {
+  if (!isPlain(changes)) throw invalidInput('tags must be an object of names and texts');
+  const merged = Object.entries({ ...tags, ...changes });
+  const changed = Object.fromEntries(merged.filter(([, value]) => value !== null));
+  const error = whyNoTags(changed);
+  if (error !== null) throw invalidInput(error);
+  return changed;
 }
 
 /** Tags as the setting takes them, `a=1,b=2`, in the order of their names. @internal */

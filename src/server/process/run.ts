@@ -121,7 +121,7 @@ function reloadable(
       else throw new Error('to add the first secret or remove the last one, restart the server');
     },
     metricsListen: async (address) => (await starting).serveMetrics(address),
-    tags: async (tags) => (await starting).fleet.replaceTags(tags ?? {}),
+    tags: async (tags) => (await starting).replaceTags(tags ?? {}),
   };
 }
 

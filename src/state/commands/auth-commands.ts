@@ -60,7 +60,7 @@ export const anonymous: Caller = { name: '', passwordIndex: 0 };
 
 /** The namespaces, besides keys, for which permissions can be granted. The order is part of the
  * stored format. */
-export const spaces = ['streams', 'groups', 'znodes', 'actions'] as const;
+export const spaces = ['streams', 'groups', 'znodes', 'actions', 'topics'] as const;
 
 /** A namespace for permissions other than keys, such as `streams`. */
 export type Space = (typeof spaces)[number];
@@ -261,7 +261,10 @@ export const authCommands = {
     // Otherwise an operator could not lock out the user who has filled the disk.
     weight: ({ change }: { change: AuthChange }) =>
       adding.includes(change.kind) ? 'adds' : 'frees',
-    since: ({ change }: { change: AuthChange }) => (change.kind === 'newKey' ? 3 : 1),
+    since: ({ change }: { change: AuthChange }) => {
+      const range = 'permission' in change ? change.permission : 'range' in change && change.range;
+      return change.kind === 'newKey' || (range && range.space === 'topics') ? 3 : 1;
+    },
     body: record({ tag: sessionTag, change }),
   },
 } satisfies CommandTable;

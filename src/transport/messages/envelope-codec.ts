@@ -1,10 +1,11 @@
 /**
- * The frames of the channel `messages`, which carries what the programs of embedded servers send
- * each other. A frame for one member names both ends, because a third member may relay it.
+ * The frames of the channel `messages`, which carries what programs send each other. A
+ * frame for one member names both ends, because a third member may relay it.
  */
 
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import {
+  added,
   flag,
   list,
   record,
@@ -19,13 +20,8 @@ import {
   word,
 } from '../../base/encoding/format.ts';
 import { nameBytesMax, peerIdBytesMax } from '../../base/encoding/text-limits.ts';
+import { messageBytesMax, topicBytesMax } from '../../base/limits.ts';
 import { frameCodec } from './frame-codec.ts';
-
-/** Largest data of a message after encoding, bytes: twice what Socket.IO takes from a client. */
-export const messageBytesMax = 2 * 1024 * 1024;
-
-/** Longest topic of a message, bytes. */
-export const topicBytesMax = 256;
 
 /** The most receivers of one frame, and the size of the entry of each, bytes. */
 const receiversMax = 1024;
@@ -39,8 +35,12 @@ export const envelopeBytesMax = messageBytesMax + headerBytesMax + receiversMax 
 
 /** A broadcast, a call or its answer. A `probe` is empty, and only asks for an acknowledgement. */
 export interface Message {
+  /** The name of the program that has sent it. */
+  readonly sender: string;
   readonly kind: 'broadcast' | 'call' | 'reply' | 'failure' | 'probe';
-  /** Connects an answer with its call; otherwise 0. */
+  /** The program that a call or an answer is for. @default the one that embeds the server */
+  readonly to?: string | undefined;
+  /** Rises with each broadcast and call of a program. An answer has the id of its call. */
   readonly id: number;
   readonly topic: string;
   readonly data: Uint8Array;
@@ -60,7 +60,7 @@ export function costOf({ data }: Message): number {
 const peerId = text(peerIdBytesMax, 'a peer id');
 
 const place = {
-  /** A random id for a sequence of messages from one member to another. */
+  /** The id of a sequence of messages from one member to another. It rises within a process. */
   stream: u32,
   /** The cost of all earlier messages of the stream. In an ack, of all that were handled. */
   position: u64,
@@ -70,10 +70,10 @@ const place = {
 const route = { from: peerId, to: peerId, hops: u8 };
 
 const content = {
-  /** The sender's name, which a receiver that is behind cannot look up yet. */
-  sender: text(nameBytesMax, 'a name'),
   message: record<Message>({
+    sender: text(nameBytesMax, 'a name'),
     kind: word(['broadcast', 'call', 'reply', 'failure', 'probe']),
+    to: added(text(nameBytesMax, 'a name')),
     id: u64,
     topic: text(topicBytesMax, 'a topic'),
     data: rest,

@@ -73,8 +73,9 @@ export class MemberEventsChecker {
 
   #read(): void {
     const { members } = this.#node.roster;
-    while (members.ok && !this.#isPaused) {
-      const event = this.#told.next(members.value);
+    if (members.ok) this.#told.update({ members: members.value, programs: [], isWhole: true });
+    while (!this.#isPaused) {
+      const event = this.#told.next();
       if (event === null) return;
       this.#isPaused = this.events.push(event) % 3 === 0;
       if (!this.#isPaused) continue;

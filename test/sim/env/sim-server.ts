@@ -130,13 +130,13 @@ export class SimServer {
   isStarting = true;
   replica: ReplicaApi | null = null;
   memberEvents: MemberEventsChecker | null = null;
-  messenger: ClusterNode['messenger'] | null = null;
+  programs: ClusterNode['programs'] | null = null;
   #node: ClusterNode | null = null;
   /** The log that was opened last. */
   store: OpenedWal['store'] | null = null;
   readonly #plan: ServerPlan;
   readonly #deps: ServerDeps;
-  #fronts: readonly Pick<Front, 'leave'>[] = [];
+  #fronts: readonly Pick<Front, 'leave' | 'askToLeave'>[] = [];
   #identity: Identity | null = null;
   /** Whether the identity is on disk. */
   #isKept = false;
@@ -191,6 +191,11 @@ export class SimServer {
       late = this.#deps.process.after(handOverMillisMax, next);
     };
     node.handOver({ leave: leaves, extend }, next);
+  }
+
+  /** Asks the clients to move, as running-server.ts does before a stop in order. */
+  askClientsToLeave(): void {
+    this.#deps.process.after(0, () => this.#fronts.map((front) => front.askToLeave?.()));
   }
 
   /** Hands over as for a stop, but keeps running. */
@@ -339,7 +344,7 @@ export class SimServer {
     this.#node = node;
     this.replica = node.api;
     this.memberEvents = new MemberEventsChecker(node, clock);
-    this.messenger = node.messenger;
+    this.programs = node.programs;
     const go = (member: Parameters<ClusterNode['start']>[0]): void => {
       this.isStarting = false;
       node.start(member).catch((error: unknown) => this.#fail(String(error)));

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Messenger } from '../../../src/cluster/messages/messenger.ts';
-import type { Miss } from '../../../src/cluster/messages/outbox.ts';
+import { barrierIdEnd as firstId } from '../../../src/cluster/messages/exchange.ts';
+import type { AttachedProgram, ProgramEvent } from '../../../src/replica/programs.ts';
 import { sample } from '../../soak.ts';
 import { wrongMemberEvents } from '../checkers/member-events-checker.ts';
 import { inMacroTask } from '../env/scheduler.ts';
@@ -48,31 +48,39 @@ function cut({ world }: CalmCluster, some: readonly SimHost[], others: readonly 
 /** The program of a server, which sends numbers and notes those that it gets. */
 class Program {
   readonly got: number[] = [];
-  readonly misses: Miss[] = [];
   readonly #cluster: CalmCluster;
   readonly #host: SimHost;
-  readonly #messenger: Messenger;
+  #attached!: AttachedProgram;
 
   constructor(cluster: CalmCluster, host: SimHost) {
     this.#cluster = cluster;
     this.#host = host;
-    this.#messenger = host.server?.messenger as Messenger;
-    this.#messenger.onMessage = ({ message }) => void this.got.push(message.id);
+    const own = { name: '', epoch: 1, startedAt: 0, kind: 'server', tags: {} } as const;
+    const send = (event: ProgramEvent): void => {
+      if (event.$case === 'message') this.got.push((event.value.id as number) - firstId);
+    };
+    const link = { isFull: () => false, mayHandle: () => true, close: () => {}, send };
+    const ping = (): void => {
+      this.#attached.heard();
+      host.process?.after(500, ping);
+    };
+    cluster.world.scheduler.at(cluster.now, host.process, () => {
+      this.#attached = host.server?.programs?.attach(own, link) as AttachedProgram;
+      this.#attached.setTopic('t', true);
+      ping();
+    });
+    cluster.pass(100);
   }
 
   /** Broadcasts the numbers from `first` on, one every five milliseconds. */
   send(first: number, count: number, bytes = 0): number[] {
-    const { world, hosts } = this.#cluster;
-    const peers = hosts.map(({ run }) => run.peerId);
     return Array.from({ length: count }, (_, at) => {
-      const data = new Uint8Array(bytes);
-      const message = { kind: 'broadcast', id: first + at, topic: 't', data } as const;
-      const done = (misses: readonly Miss[]): void => void this.misses.push(...misses);
-      world.scheduler.at(this.#cluster.now, this.#host.process, () => {
-        assert.ok(this.#messenger.send(peers, { message, done }));
+      const [id, data] = [firstId + first + at, new Uint8Array(bytes)];
+      this.#cluster.world.scheduler.at(this.#cluster.now, this.#host.process, () => {
+        this.#attached.send({ kind: 'broadcast', id, topic: 't', data }, '');
       });
       this.#cluster.pass(5);
-      return message.id;
+      return first + at;
     });
   }
 }
@@ -135,7 +143,7 @@ scenario('a paused member holds up nobody, and gets new messages afterwards', 4,
   assert.equal(other.got, sent);
   cluster.pass(8000);
   agree(cluster, cluster.hosts);
-  assert.is(cluster.hosts[0]?.server?.messenger?.usages()[0]?.used, 0);
+  assert.is(cluster.hosts[0]?.server?.programs?.usages()[0]?.used, 0);
   const later = sender.send(200, 10, 30_000);
   cluster.pass(100);
   assert.equal(paused.got.slice(-10), later);

@@ -361,7 +361,11 @@ export class MemoryCluster implements ClientDialer {
         return clusterId();
       },
       memberId: 1,
-      roster: { members: { ok: true, value: [] }, onChanged: () => () => {} },
+      roster: { members: { ok: true, value: [] } },
+      programs: {
+        attach: () => ({ code: 'BAD_REQUEST', message: 'this cluster has no programs' }),
+        watch: () => ({ take: () => null, stop: () => {} }),
+      },
       term: 1,
       state: machine,
       usages: () => [],

@@ -157,6 +157,7 @@ test('a clock that was set back makes no young log the oldest', () =>
 /** A life whose course the test decides. */
 class PuppetRun implements ServerRun {
   readonly othersBackupTimes = () => [];
+  readonly setTags = () => {};
   readonly waiting = [];
   readonly addresses: readonly string[] = ['here:1'];
   readonly ended: Promise<ServerRunEnd>;

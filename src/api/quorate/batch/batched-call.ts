@@ -10,14 +10,14 @@ import { assert } from '../../../base/assert.ts';
 import type { ErrorInfo } from '../../../base/errors.ts';
 import type { Begun, RequestMeter } from '../../../base/metrics/meters.ts';
 import { type GrpcError, GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
-import { type MessageType, ProtobufError } from '../../../proto/protobuf.ts';
+import { decodeRequest, type MessageType, ProtobufError } from '../../../proto/protobuf.ts';
 import { type Account, smallMessageBytes } from '../../admission/client-memory.ts';
 import type { Principal } from '../../auth/authorizer.ts';
 import type { CallInBatch } from '../../auth/guarded-calls.ts';
 import type { OpenWatches } from '../../auth/user-limits.ts';
-import type { Call, ClientPath, UnaryMethod } from '../../grpc/methods.ts';
+import type { Call, ClientPath, StreamMethod, UnaryMethod } from '../../grpc/methods.ts';
 import { ReplyRoom } from '../../grpc/reply-room.ts';
-import { type BatchTraits, malformed } from '../calls.ts';
+import { type BatchTraits, grpcError, malformed } from '../calls.ts';
 
 /** Which of a client's limits a call counts against. `follows` also has the calls that wait for
  * long, such as for a lock. */
@@ -25,6 +25,26 @@ export type CallKind = 'requests' | 'follows' | 'watches';
 
 /** A method that can be called within a stream of the method Batch. */
 export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
+
+/** Lets a Batch stream carry a method with many requests, whose first one begins the call. */
+export function withFurtherRequests({ open, ...method }: StreamMethod): UnaryMethod {
+  const handle = (first: never, given: Call<never>): void => {
+    const call = given as unknown as BatchedCall;
+    const receiver = open(given);
+    const take = (request: () => unknown): void => {
+      try {
+        receiver.message(request() as never);
+      } catch (error) {
+        call.fail(grpcError(errorOfRequest(error)));
+        receiver.cancelled();
+      }
+    };
+    call.onCancelled(() => receiver.cancelled());
+    call.receive = (bytes) => take(() => decodeRequest(method.request, bytes));
+    take(() => first);
+  };
+  return { ...method, sendsMany: true, handle };
+}
 
 /** Which of a client's limits the calls of a method count against. */
 export function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
@@ -90,6 +110,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
   waitsUntil = Number.POSITIVE_INFINITY;
   /** The callback that tells the handler that it may send again. */
   drained: () => void = nothing;
+  /** Takes a further request. Null: the call's method has only one. */
+  receive: ((request: Uint8Array) => void) | null = null;
   /** Runs the handler of a read again, after its reply was dropped for lack of memory. Null: the
    * call cannot be repeated. */
   repeat: (() => void) | null = null;
@@ -207,7 +229,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   readonly beginReply = unused;
   readonly sendPart = unused;
 
-  /** No effect: a call in a batch has only one request, so there is nothing to pause. */
+  /** No effect: the whole Batch stream pauses while its client does not read. */
   setPaused(): void {}
 
   #finish(code: string | null): boolean {

@@ -167,6 +167,7 @@ export class Multiplexer
   }
 
   get needsThisServer(): boolean {
+    if (this.#calls.values().some(({ receive }) => receive !== null)) return true;
     const local = this.#calls.values().reduce((sum, { isLocal }) => sum + Number(isLocal), 0);
     return this.#isBackingUp || (local > 0 && local === this.open.requests && !this.hasReaders);
   }
@@ -428,16 +429,17 @@ export class Multiplexer
 
   #begin(item: WaitingCall, nowMillis: number): void {
     const { id, method: name } = item;
-    // The server has joined a cluster since the stream began. The client's calls were not meant for
-    // that cluster, so the stream ends.
-    if (this.#deps.replica.clusterId !== this.#clusterId) return this.#close();
     if (name === '') {
       const call = this.#calls.get(id);
+      if (item.request.length > 0) return call?.receive?.(item.request);
       if (!item.cancel) return call?.grant(item.credit);
       // Only follows and watches can be cancelled. The work for a request would go on, and no limit
       // would count it any more.
       return call === undefined || call.kind === 'requests' ? undefined : this.#cancel(call);
     }
+    // The server has joined a cluster since the stream began. The client's calls were not meant for
+    // that cluster, so the stream ends.
+    if (this.#deps.replica.clusterId !== this.#clusterId) return this.#close();
     const method = this.#deps.methods.get(name);
     if (method === undefined || this.#calls.has(id)) {
       const message = method ? `a call with id ${id} is open` : 'a batch has no such method';

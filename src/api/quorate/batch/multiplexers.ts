@@ -15,7 +15,7 @@ import type { Backend } from '../../common/api.ts';
 import { Redirects } from '../../common/redirects.ts';
 import type { Call, Service } from '../../grpc/methods.ts';
 import { grpcError } from '../calls.ts';
-import type { BatchMethod } from './batched-call.ts';
+import { type BatchMethod, withFurtherRequests } from './batched-call.ts';
 import { Multiplexer, type MultiplexerDeps } from './multiplexer.ts';
 
 /** The limits for the clients of Batch. */
@@ -129,14 +129,14 @@ export class Multiplexers {
     });
   }
 
-  /** Registers the methods of a service that have one request, so that Batch streams can carry
-   * their calls. */
+  /** Registers the methods of a service that have one request, and Join, so that Batch streams can
+   * carry their calls. */
   carry(service: Service): void {
     const meterOf = (this.#deps.meters ?? new Meters(this.#deps.clock)).protocol('batch');
     for (const [name, method] of Object.entries(service)) {
-      if (!('handle' in method)) continue;
+      if ('open' in method && name !== 'Join') continue;
       this.#methods.set(name, {
-        ...method,
+        ...('open' in method ? withFurtherRequests(method) : method),
         // The meter is created lazily, so that a method appears in the metrics only after its first
         // call.
         get meter() {

@@ -2,36 +2,43 @@
  * The method WatchMembers. It needs no leader, so it also shows who is left of a cluster that has
  * lost its majority.
  *
- * Invariant: a client that does not read gets only the newest list when it reads again.
+ * Invariant: a client that does not read gets only the present state when it reads again.
  */
 
+import type { MemberChanges } from '../../../proto/client/member-events.ts';
 import { forRemote } from '../../../proto/client/remote-view.ts';
 import type { Backend } from '../../common/api.ts';
-import { isFull } from '../../grpc/methods.ts';
+import { type Call, isFull } from '../../grpc/methods.ts';
 import { grpcError, type Methods, queuedBytesMax } from '../calls.ts';
 
 /** The handler of the method WatchMembers. */
-export function watchMembersMethod({ replica: { roster } }: Backend): Methods['watchMembers'] {
+export function watchMembersMethod(backend: Backend): Methods['watchMembers'] {
   return {
     rule: 'user',
     handle: (_, call) => {
-      let sent: unknown = null;
-      const report = (): void => {
-        const { members } = roster;
-        if (call.isClosed) return stop();
-        if (!members.ok) {
-          stop();
-          return call.fail(grpcError(members.error));
-        }
-        if (members === sent || isFull(call, queuedBytesMax)) return;
-        sent = members;
-        const { value } = members;
-        call.send({ members: call.client.isOnThisHost ? value : value.map(forRemote) });
-      };
-      const stop = roster.onChanged(report);
+      const { members } = backend.replica.roster;
+      if (!members.ok) return call.fail(grpcError(members.error));
+      const { report, stop } = reportMembers(backend, call, (changes) => call.send(changes));
       call.onDrained(report);
       call.onCancelled(stop);
-      report();
     },
   };
+}
+
+/** Sends the members, and then their changes. Call `report` when the call has drained. */
+export function reportMembers<Response>(
+  { replica }: Backend,
+  call: Call<Response>,
+  send: (changes: MemberChanges) => void,
+) {
+  const report = (): void => {
+    if (call.isClosed) return feed.stop();
+    const changes = isFull(call, queuedBytesMax) ? null : feed.take();
+    if (changes === null) return;
+    const { isOnThisHost } = call.client;
+    send(isOnThisHost ? changes : { ...changes, members: changes.members.map(forRemote) });
+  };
+  const feed = replica.programs.watch(report);
+  report();
+  return { report, stop: feed.stop };
 }

@@ -21,21 +21,31 @@ function startSender() {
     if (!full.has(peer)) sent.push(...frames.map((frame) => ({ peer, frame })));
     return !full.has(peer);
   };
-  const messenger = new Messenger(1e6, {
-    clock: new FakeClock(),
-    rng: new Rng(1),
-    transport: { self: 'a', isLinked: () => true, send },
-    peers: {
-      self: { name: 'a', memberId: 1 },
-      want: () => {},
-      peerHandshake: (peer: string) => ({ memberId: names.indexOf(peer) + 1 }),
-    },
-    gossip: { members: value },
-    roster: { members: { ok: true, value }, onChanged: () => {} },
-  } as unknown as MessengerDeps);
+  const messenger = new Messenger(
+    1e6,
+    {
+      clock: new FakeClock(),
+      rng: new Rng(1),
+      transport: { self: 'a', isLinked: () => true, send },
+      peers: {
+        self: { name: 'a', memberId: 1 },
+        want: () => {},
+        peerHandshake: (peer: string) => ({ memberId: names.indexOf(peer) + 1 }),
+      },
+      gossip: { members: value },
+      roster: { members: { ok: true, value }, onChanged: () => {} },
+    } as unknown as MessengerDeps,
+    { deliver: () => {}, lost: () => {}, isHeld: () => false },
+  );
   const misses: Miss[] = [];
   const broadcast = (): void => {
-    const message = { kind: 'broadcast', id: 0, topic: 't', data: new Uint8Array() } as const;
+    const message = {
+      sender: 'a',
+      kind: 'broadcast',
+      id: 0,
+      topic: 't',
+      data: new Uint8Array(),
+    } as const;
     messenger.send(['b', 'c'], { message, done: (missed) => void misses.push(...missed) });
   };
   return { full, sent, misses, broadcast };
@@ -56,7 +66,7 @@ test('a broadcast reaches each receiver once, in its place', () => {
   assert.equal([places.sort().join(' '), misses], ['b,0 b,1024 c,0 c,1024', []]);
 });
 
-test('a receiver whose queue is full misses a broadcast, and gets no gap to wait for', () => {
+test('a receiver whose queue is full misses a broadcast, and finds a hole in its stream', () => {
   const { full, sent, misses, broadcast } = startSender();
   full.add('c');
   broadcast();
@@ -64,7 +74,7 @@ test('a receiver whose queue is full misses a broadcast, and gets no gap to wait
   broadcast();
   assert.equal(misses, [{ peer: 'c', reason: 'unreachable' }]);
   const toC = sent.filter(({ peer }) => peer === 'c').map(({ frame }) => positionOf(frame, 3));
-  assert.equal(toC, [0]);
+  assert.equal(toC, [1]);
 });
 
 test.run();

@@ -16,6 +16,8 @@ class Stage {
   /** The frames that are on their way. */
   readonly wire: MessageEnvelope[] = [];
   readonly got: number[] = [];
+  /** For each reported gap, how many messages had arrived. */
+  readonly gapsAfter: number[] = [];
   readonly misses: Miss['reason'][] = [];
   readonly outbox: Outbox;
   readonly inbox: Inbox;
@@ -29,7 +31,7 @@ class Stage {
       rng: new Rng(1),
       windowBytes: () => window * 1024,
       transmit: (message, places) => {
-        const rest = { type: 'message', from: 'a', sender: 'a', hops: 0, message } as const;
+        const rest = { type: 'message', from: 'a', hops: 0, message } as const;
         this.wire.push(...places.map((place) => ({ ...rest, ...place })));
         return [];
       },
@@ -37,14 +39,22 @@ class Stage {
     this.inbox = new Inbox({
       ...common,
       bytesMax,
-      deliver: ({ message }) => void this.got.push(message.id),
+      deliver: (_, { id }) => void this.got.push(id),
+      lost: () => void this.gapsAfter.push(this.got.length),
+      isHeld: () => false,
       ack: (_, stream, position) => this.outbox.acked('b', stream, position),
     });
   }
 
   send(...ids: number[]): void {
     for (const id of ids) {
-      const message = { kind: 'broadcast', id, topic: '', data: new Uint8Array() } as const;
+      const message = {
+        sender: 'a',
+        kind: 'broadcast',
+        id,
+        topic: '',
+        data: new Uint8Array(),
+      } as const;
       const done = (misses: readonly Miss[]) => this.misses.push(...misses.map((m) => m.reason));
       this.outbox.send(['b'], { message, done });
     }
@@ -70,7 +80,7 @@ test('messages that overtake wait, and one that comes after its gap was skipped 
   assert.equal(stage.got, [0, 1, 3, 4]);
   stage.arrive(2, 5);
   stage.clock.pass(250);
-  assert.equal(stage.got, [0, 1, 3, 4, 5]);
+  assert.equal([stage.got, stage.gapsAfter], [[0, 1, 3, 4, 5], [2]]);
 });
 
 test('the messages for a receiver that is held leave in order when it is not any more', () => {
@@ -93,6 +103,31 @@ test('a new stream is heard at once, and the old one no longer', () => {
   assert.equal(stage.got, [0, 3, 4]);
 });
 
+test('a late frame of a stream that was never seen does not silence the present one', () => {
+  const stage = new Stage();
+  for (const id of [0, 1]) {
+    stage.send(id);
+    stage.outbox.close(() => true);
+  }
+  stage.send(2, 3);
+  stage.arrive(2, 0, 1, 3);
+  assert.equal(stage.got, [2, 3]);
+});
+
+test('the loss of the last message is reported, although none follows', () => {
+  const stage = new Stage();
+  stage.send(0, 1);
+  stage.arrive(0);
+  stage.wire.length = 0;
+  for (let step = 0; step < 4; step++) {
+    stage.clock.pass(250);
+    stage.flow();
+  }
+  assert.equal([stage.got, stage.gapsAfter], [[0], [1]]);
+  stage.clock.pass(1000);
+  assert.equal(stage.wire, []);
+});
+
 test('a window whose messages were all lost opens again', () => {
   const stage = new Stage(2);
   stage.send(0, 1, 2, 3);
@@ -101,7 +136,7 @@ test('a window whose messages were all lost opens again', () => {
     stage.clock.pass(250);
     stage.flow();
   }
-  assert.equal([stage.got, stage.outbox.bytes, stage.inbox.bytes], [[2, 3], 0, 0]);
+  assert.equal([stage.got, stage.inbox.bytes], [[2, 3], 0]);
 });
 
 test('a receiver that takes nothing for five seconds misses messages, until it does again', () => {
@@ -111,11 +146,12 @@ test('a receiver that takes nothing for five seconds misses messages, until it d
   assert.equal(stage.misses, []);
   stage.clock.pass(250);
   stage.send(2);
-  assert.equal([stage.misses, stage.outbox.bytes], [['stalled', 'stalled'], 0]);
+  assert.equal(stage.misses, ['stalled', 'stalled']);
   stage.flow();
   stage.send(3);
   stage.flow();
-  assert.equal(stage.got, [0, 3]);
+  stage.clock.pass(250);
+  assert.equal([stage.got, stage.gapsAfter], [[0, 3], [1]]);
 });
 
 test('a turn of the event loop handles only a part of a flood, at both ends', () => {

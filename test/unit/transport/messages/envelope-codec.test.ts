@@ -15,8 +15,13 @@ import {
 const broadcast = (bytes: number): Envelope => ({
   type: 'shared',
   receivers: [{ memberId: 2, stream: 7, position: 1026, wantsAck: true }],
-  sender: 'one',
-  message: { kind: 'broadcast', id: 0, topic: 'line', data: new Uint8Array(bytes).fill(0x61) },
+  message: {
+    sender: 'one',
+    kind: 'broadcast',
+    id: 0,
+    topic: 'line',
+    data: new Uint8Array(bytes).fill(0x61),
+  },
 });
 
 const head =

@@ -1,18 +1,16 @@
 /**
  * Runs a program's handlers of messages.
  *
- * Invariant: no handler harms the server, or the handlers of other topics. Errors are caught, and
+ * Invariant: no handler harms the program, or the handlers of other topics. Errors are caught, and
  * the messages whose handlers have not returned yet have a limit, of which a topic gets only a
  * part.
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.ts';
-import type { Meters } from '../../base/metrics/meters.ts';
-import type { Usage } from '../../base/metrics/usage.ts';
 import { oneLine } from '../../base/text/one-line.ts';
-import { decodeValue } from '../../client/support/structured.ts';
-import { bytesOf, type Message } from '../../transport/messages/envelope-codec.ts';
-import type { MessageHandler } from './fleet.ts';
+import type { ProgramMessage } from '../../proto/generated/quorate/v1/quorate.ts';
+import { decodeValue } from '../support/structured.ts';
+import type { MessageHandler } from '../types/fleet-shapes.ts';
 
 /** The longest text of a handler's error that is sent to its caller, characters. */
 const errorLengthMax = 4096;
@@ -28,6 +26,13 @@ export interface Failure {
 export interface HandlerEnd {
   returned(value: unknown): void;
   failed(failure: Failure): void;
+  /** Whether a caller waits. @default the message is a broadcast */
+  readonly awaitsAnswer?: true;
+}
+
+/** The memory of a message, bytes. The addition stands for its objects. */
+export function bytesOf({ topic, data }: ProgramMessage): number {
+  return 256 + topic.length + data.length;
 }
 
 interface Topic {
@@ -39,40 +44,64 @@ interface Topic {
 export class Handlers {
   readonly #self: string;
   readonly #bytesMax: number;
-  readonly #counts: Meters['messages'];
   readonly #topics = new Map<string, Topic>();
   /** The sum of `bytes` over `#topics`. */
   #bytes = 0;
-  #overflows = 0;
+  /** The handlers that have not returned, each with a promise for the end. */
+  readonly #running = new Map<HandlerEnd, Promise<void>>();
+  #counts = { errors: 0, dropped: 0 };
 
-  /** @param self the name of this server, for errors */
-  constructor(self: string, bytesMax: number, counts: Meters['messages']) {
+  /** @param self the name of this program, for errors */
+  constructor(self: string, bytesMax: number) {
     this.#self = self;
     this.#bytesMax = bytesMax;
-    this.#counts = counts;
   }
 
-  get usage(): Usage {
-    const [used, limit, overflows] = [this.#bytes, this.#bytesMax, this.#overflows];
-    return { name: 'message-handlers', unit: 'bytes', used, limit, overflows };
+  get topics(): Iterable<string> {
+    return this.#topics.keys();
   }
 
-  /** @returns a function that removes the handler */
-  add(name: string, handler: MessageHandler<never>): () => void {
+  get hasTopics(): boolean {
+    return this.#topics.size > 0;
+  }
+
+  /** The figures for the server's metrics. The counts begin anew. */
+  report() {
+    const counts = this.#counts;
+    this.#counts = { errors: 0, dropped: 0 };
+    return { ...counts, handlerBytes: this.#bytes };
+  }
+
+  /** Resolves when the handlers that run now have returned. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#running.values());
+  }
+
+  /** Tells the callers of the handlers that still run that no result will come. */
+  abandon(): void {
+    const failure = {
+      code: 'DISCONNECTED',
+      message: `${this.#self} stopped before it answered`,
+    } as const;
+    for (const end of this.#running.keys()) if (end.awaitsAnswer) end.failed(failure);
+  }
+
+  /** @returns a function that removes the handler, and tells whether it was still there */
+  add(name: string, handler: MessageHandler<never>): () => boolean {
     if (this.#topics.has(name)) {
       throw new QuorateError('CONFLICT', `the topic "${name}" has a handler: remove that first`);
     }
     const topic = { handler, bytes: 0 };
     this.#topics.set(name, topic);
     return () => {
-      if (this.#topics.get(name) !== topic) return;
-      this.#topics.delete(name);
+      if (this.#topics.get(name) !== topic) return false;
       this.#bytes -= topic.bytes;
+      return this.#topics.delete(name);
     };
   }
 
   /** Begins the handler of a message. Never throws. */
-  run(message: Message, from: string, end: HandlerEnd): void {
+  run(message: ProgramMessage, end: HandlerEnd): void {
     const name = message.topic;
     const topic = this.#topics.get(name);
     if (topic === undefined) {
@@ -83,7 +112,6 @@ export class Handlers {
     }
     // A topic may take as much as it leaves free, so that one whose handlers hang leaves half.
     if (topic.bytes >= this.#bytesMax - this.#bytes && topic.bytes > 0) {
-      this.#overflows += 1;
       this.#counts.dropped += 1;
       const why = `too many handlers of "${name}" on ${this.#self} have not returned yet`;
       return end.failed({ code: 'OVERLOADED', message: why });
@@ -91,10 +119,10 @@ export class Handlers {
     const threw = (error: unknown): void => end.failed(this.failureOf(name, error));
     let result: unknown;
     try {
-      result = topic.handler(decodeValue(message.data) as never, from);
+      result = topic.handler(decodeValue(message.data) as never, message.name);
       if (typeof (result as PromiseLike<unknown> | null)?.then === 'function') {
-        const release = this.#hold(name, topic, bytesOf(message));
-        void Promise.resolve(result).finally(release).then(end.returned, threw);
+        const release = this.#hold(name, topic, bytesOf(message), end);
+        this.#running.set(end, Promise.resolve(result).then(end.returned, threw).finally(release));
         return;
       }
     } catch (error) {
@@ -105,7 +133,7 @@ export class Handlers {
 
   /** Describes what the handler of a topic threw, which may be any value. */
   failureOf(name: string, error: unknown): Failure {
-    this.#counts.handlerErrors += 1;
+    this.#counts.errors += 1;
     const cause = causeOf(error);
     const reason = oneLine(cause.message, errorLengthMax);
     const message = `the handler of "${name}" on ${this.#self} failed: ${reason}`;
@@ -113,12 +141,13 @@ export class Handlers {
   }
 
   /** Counts a message whose handler runs. @returns a function for the end of the handler */
-  #hold(name: string, topic: Topic, bytes: number): () => void {
+  #hold(name: string, topic: Topic, bytes: number, end: HandlerEnd): () => void {
     topic.bytes += bytes;
     this.#bytes += bytes;
     return () => {
       topic.bytes -= bytes;
       if (this.#topics.get(name) === topic) this.#bytes -= bytes;
+      this.#running.delete(end);
     };
   }
 }

@@ -1,15 +1,24 @@
 /**
- * What the program of an embedded server can do with the other members, without the log and without
- * a majority. This file has only the types, which are published.
+ * What a program can do with the other members, without the log and without a majority. An embedded
+ * server has these methods, and so has a client.
  */
 
-import type { MemberWatch, WatchMembersOptions } from '../../client/types/member-shapes.ts';
+import type { MemberWatch, WatchMembersOptions } from './member-shapes.ts';
 
 /** Handles the broadcasts and calls of a topic. What it returns or throws is the answer to a call.
  * @param from the name of the sender */
 export type MessageHandler<Data = unknown> = (data: Data, from: string) => unknown;
 
-/** Options of `server.call`. */
+/** The option `join` of `connect`. */
+export interface JoinOptions {
+  /** What the program's name begins with: up to 64 letters, digits, `_`, `.` and `-`. The rest of
+   * the name makes it unique. @default the name of the host */
+  readonly label?: string | undefined;
+  /** What the other members see of this program. @default none */
+  readonly tags?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Options of `call`. */
 export interface MemberCallOptions {
   /** Time limit of the call, milliseconds. @default 5000 */
   readonly timeoutMillis?: number | undefined;
@@ -21,7 +30,7 @@ export interface MemberCallOptions {
 export interface Fleet {
   /**
    * Returns a `join` for each member that runs now, this one too, and then all changes. A loop that
-   * falls behind skips to the present state. It ends when the server does.
+   * falls behind skips to the present state. It ends with this program.
    * @example
    * for await (const { type, member } of server.watchMembers()) {
    *   console.log(type, member.name, member.tags);
@@ -29,7 +38,7 @@ export interface Fleet {
    */
   watchMembers(options?: WatchMembersOptions): MemberWatch;
   /**
-   * Changes tags of this server until it stops. Tags that are not named stay.
+   * Changes tags of this member until it stops. Tags that are not named stay.
    * @param tags the new values; null removes a tag
    * @throws QuorateError BAD_REQUEST for a wrong name or value, or more than 32 tags or 1024 bytes
    * @example
@@ -38,7 +47,8 @@ export interface Fleet {
   setTags(tags: Readonly<Record<string, string | null>>): void;
   /**
    * Sets the handler for the broadcasts and calls of a topic. Handlers begin in each sender's
-   * order, and do not wait for each other.
+   * order, and do not wait for each other. Broadcasts come once the other servers know of the
+   * topic: `flush` waits for that.
    * @returns a function that removes the handler
    * @throws QuorateError CONFLICT if the topic has a handler
    * @example
@@ -46,21 +56,38 @@ export interface Fleet {
    */
   handle<Data = unknown>(topic: string, handler: MessageHandler<Data>): () => void;
   /**
-   * Sends data to all members that run, this one too, at most once. Resolves when the message has
-   * left, so a loop that awaits it is as fast as the slowest member. If nobody awaits it, only
+   * Calls a listener whenever broadcasts for this program may have been lost, before any later
+   * message. `watchMembers` then gives a `recover` of this program too.
+   * @returns a function that removes the listener
+   * @example
+   * const cache = new Map<string, string>();
+   * server.onGap(() => cache.clear());
+   */
+  onGap(listener: () => void): () => void;
+  /**
+   * Resolves when all servers that run have this program's topics, tags and earlier messages.
+   * @throws QuorateError TIMEOUT if a server has not confirmed that within two seconds
+   * @example
+   * server.handle('news', console.log);
+   * await server.flush();
+   */
+  flush(): Promise<void>;
+  /**
+   * Sends data to all members that handle the topic, this one too, at most once. Resolves when it
+   * has left, so a loop that awaits it is as fast as the slowest server. If nobody awaits it, only
    * wrong arguments are thrown, and other errors are logged.
-   * @throws QuorateError OVERLOADED or NOT_MEMBER: nothing was sent. TIMEOUT: it went to all but
-   *   the members that the message names. TOO_LARGE: the data has more than 2 MiB.
+   * @throws QuorateError OVERLOADED, NOT_MEMBER, UNREACHABLE: nothing was sent. TIMEOUT,
+   *   DISCONNECTED: some may lack it. TOO_LARGE: the data has more than 2 MiB.
    * @example
    * await server.broadcast('invalidate', { key: 'users/7' });
    */
   broadcast(topic: string, data?: unknown): Promise<void>;
   /**
    * Runs a member's handler at most once, and returns its result.
-   * @param name of the member, which may be this server
+   * @param name of the member, which may be this one
    * @throws QuorateError HANDLER_FAILED, with the handler's error as `cause`. NOT_FOUND (no such
-   *   member or handler), UNREACHABLE, OVERLOADED: no handler ran. TIMEOUT, DISCONNECTED: it may
-   *   have.
+   *   member or handler), UNREACHABLE, OVERLOADED, STOPPING: no handler ran. TIMEOUT,
+   *   DISCONNECTED: it may have.
    * @example
    * const greeting = await server.call<string>('web-3', 'greet', 'Ada', { timeoutMillis: 500 });
    */

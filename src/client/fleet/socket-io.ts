@@ -16,7 +16,7 @@ import {
   MessageType,
   type Room,
 } from 'socket.io-adapter';
-import type { Fleet } from './fleet.ts';
+import type { Fleet } from '../types/fleet-shapes.ts';
 
 /** Options of `createAdapter`. */
 export interface AdapterOptions {

@@ -1,0 +1,217 @@
+/**
+ * The method Join: checks each step of a program, and passes it to the cluster's messages. It needs
+ * no leader, so it goes by the last permissions that this server knows.
+ *
+ * Invariant: a program sends only to topics that it may write, and gets only those that it may read.
+ */
+
+import type { ErrorInfo } from '../../../base/errors.ts';
+import { messageBytesMax, topicBytesMax } from '../../../base/limits.ts';
+import { isOneLine } from '../../../base/text/one-line.ts';
+import { addressesForRemote } from '../../../proto/client/remote-view.ts';
+import { type Tags, whyNoTags } from '../../../proto/client/tags.ts';
+import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Decoded } from '../../../proto/protobuf.ts';
+import type { AttachedProgram, ProgramEvent } from '../../../replica/programs.ts';
+import { named, toRead, toWrite } from '../../../state/commands/auth-commands.ts';
+import { labelPattern, programName } from '../../../transport/network/program-name.ts';
+import { Reservation } from '../../admission/client-memory.ts';
+import type { Principal } from '../../auth/authorizer.ts';
+import { principalFor } from '../../auth/guarded-calls.ts';
+import type { Backend } from '../../common/api.ts';
+import { type Call, isFull, type MessageReceiver } from '../../grpc/methods.ts';
+import {
+  badRequest,
+  failure,
+  grpcError,
+  type Methods,
+  oneOf,
+  queuedBytesMax,
+  shortText,
+} from '../calls.ts';
+import { reportMembers } from './watch-members.ts';
+
+/** The version of the state machine that shows that all servers know programs that join. */
+const joinVersion = 3;
+
+/** The estimated memory of a topic besides its text, bytes. */
+const topicBytes = 300;
+
+type Step = NonNullable<Decoded<v1.JoinRequest>['step']>;
+
+/** The handler of the method Join. It checks permissions itself, because a message that is refused
+ * must not end the call, and no step may wait for a leader. */
+export function joinMethod(backend: Backend): Methods['join'] {
+  return { rule: 'anyone', open: (call) => new JoinCall(backend, call) };
+}
+
+class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
+  readonly principal: Principal;
+  readonly #backend: Backend;
+  readonly #call: Call<v1.JoinResponse>;
+  readonly #memory: Reservation | undefined;
+  #program: AttachedProgram | null = null;
+  #members: ReturnType<typeof reportMembers> | null = null;
+  #stopChecks = (): void => {};
+
+  constructor(backend: Backend, call: Call<v1.JoinResponse>) {
+    this.principal = principalFor(backend.authorizer, 'quorate.v1', call);
+    this.#backend = backend;
+    this.#call = call;
+    this.#memory = call.account && new Reservation(call.account, 'kept');
+    call.onDrained(() => {
+      call.setPaused(false);
+      this.#members?.report();
+      this.#program?.drained();
+    });
+  }
+
+  message({ step }: Decoded<v1.JoinRequest>): void {
+    const [call, program] = [this.#call, this.#program];
+    if (step?.$case === 'hello' && program === null) return this.#attach(step.value);
+    if (step === null || step.$case === 'hello' || program === null) {
+      throw badRequest('the first step of Join, and no other, is hello');
+    }
+    program.heard(step.$case === 'ping' ? step.value : undefined);
+    this.#step(program, step);
+    // The answers to a program's own steps do not wait for room, so its steps must.
+    if (isFull(call, queuedBytesMax)) call.setPaused(true);
+  }
+
+  ended(): void {
+    this.cancelled();
+    this.#call.end();
+  }
+
+  cancelled(): void {
+    this.#stopChecks();
+    this.#members?.stop();
+    this.#program?.closed();
+    this.#memory?.resize(0);
+  }
+
+  #attach({ label, token, kind: wanted, ...hello }: Decoded<v1.JoinRequest_Hello>): void {
+    const [call, { replica, local, authorizer }] = [this.#call, this.#backend];
+    const kinds = [
+      'program',
+      'caller',
+      ...(call.client.isInProcess ? ['server' as const] : []),
+    ] as const;
+    const kind = oneOf('kind', wanted, kinds);
+    if (!labelPattern.test(label)) throw badRequest('a label has 1 to 64 letters, digits or _ . -');
+    const denial = authorizer.decide(this.principal, 'Join', this.#loginError());
+    if (denial !== null) throw failure(denial);
+    const version = local.hasCaughtUp ? replica.state?.version : undefined;
+    if (kind !== 'server' && (version ?? joinVersion) < joinVersion) {
+      const message = 'clients can join and send messages once all servers run 0.3';
+      throw failure({ code: 'UPGRADE_PENDING', message });
+    }
+    const program = { ...hello, kind, name: programName(label, token), tags: tagsOf(hello.tags) };
+    const attached = replica.programs.attach(program, {
+      isFull: () => isFull(call, queuedBytesMax),
+      send: (event) => this.#send(event),
+      mayHandle: (topic) => this.#denial(toRead, topic) === null,
+      close: (error) => this.#fail(error),
+    });
+    if ('code' in attached) throw failure(attached);
+    this.#program = attached;
+    this.#pong();
+    this.#stopChecks = replica.onAuthChanged(() => {
+      const error = this.#loginError();
+      if (error !== null) this.#fail(error);
+    });
+  }
+
+  #step(program: AttachedProgram, step: Exclude<Step, { $case: 'hello' }>): void {
+    switch (step.$case) {
+      case 'message':
+        return this.#pass(program, step.value);
+      case 'topics':
+        for (const topic of step.value.topics) this.#setTopic(program, topic, step.value.isHandled);
+        return;
+      case 'tags':
+        return program.setTags(tagsOf(step.value.tags));
+      case 'flush':
+        return program.flush(step.value);
+      case 'moved':
+      case 'leave':
+        return program.end(step.value, step.$case === 'leave');
+      case 'broke':
+        return program.broke(step.value);
+      case 'watch':
+        this.#members ??= reportMembers(this.#backend, this.#call, (value) => {
+          this.#send({ $case: 'members', value });
+        });
+        return;
+      case 'ping':
+        return this.#pong();
+    }
+  }
+
+  #pass(program: AttachedProgram, { name, ...message }: Decoded<v1.ProgramMessage>): void {
+    const kind = oneOf('kind', message.kind, ['broadcast', 'call', 'reply', 'failure']);
+    const { id, data } = message;
+    const topic = topicOf(message.topic);
+    if (data.length > messageBytesMax)
+      throw badRequest(`data has at most ${messageBytesMax} bytes`);
+    if (kind === 'reply' || kind === 'failure') {
+      if (this.#denial(toRead, topic) === null) program.send({ kind, id, topic: '', data }, name);
+      return;
+    }
+    const { authorizer } = this.#backend;
+    const error = authorizer.decide(this.principal, 'Send', this.#denial(toWrite, topic));
+    if (error === null) program.send({ kind, id, topic, data }, name);
+    else this.#send({ $case: 'done', value: { id, error } });
+  }
+
+  /** A topic that the user may not read is kept all the same, so that a later grant takes effect. */
+  #setTopic(program: AttachedProgram, topic: string, isHandled: boolean): void {
+    if (program.topics.has(topicOf(topic)) === isHandled) return;
+    const bytes = (isHandled ? 1 : -1) * (topicBytes + 2 * topic.length);
+    if (this.#memory?.resize(this.#memory.bytes + bytes) === false) {
+      const message = `the server has no memory for more than ${program.topics.size} of its topics`;
+      return this.#send({ $case: 'refused', value: { code: 'OVERLOADED', message } });
+    }
+    program.setTopic(topic, isHandled);
+    const denial = isHandled ? this.#denial(toRead, topic) : null;
+    if (denial === null) return;
+    const value = this.#backend.authorizer.reject(this.principal, 'Handle', denial);
+    this.#send({ $case: 'refused', value });
+  }
+
+  #pong(): void {
+    const { members } = this.#backend.replica.roster;
+    const running = members.ok ? members.value.filter(({ health }) => health === 'alive') : [];
+    const all = running.flatMap(({ addresses }) => addresses);
+    const addresses = this.#call.client.isOnThisHost ? all : addressesForRemote(all);
+    this.#send({ $case: 'pong', value: { addresses } });
+  }
+
+  #denial(access: typeof toRead, topic: string): ErrorInfo | null {
+    return this.principal.denial(() => [access(named('topics', topic))]);
+  }
+
+  #loginError(): ErrorInfo | null {
+    return this.principal.denial(() => []);
+  }
+
+  #send(event: ProgramEvent): void {
+    this.#call.send({ event });
+  }
+
+  #fail(error: ErrorInfo): void {
+    this.#call.fail(grpcError(error));
+    this.cancelled();
+  }
+}
+
+function topicOf(topic: string): string {
+  if (topic !== '' && isOneLine(topic)) return shortText('a topic', topic, topicBytesMax);
+  throw badRequest('a topic is one line of text');
+}
+
+function tagsOf(tags: Tags): Tags {
+  const error = whyNoTags(tags);
+  if (error !== null) throw badRequest(error);
+  return tags;
+}

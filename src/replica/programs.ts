@@ -1,0 +1,68 @@
+/**
+ * How a front end connects programs to the cluster's messages. cluster/messages implements this.
+ */
+
+import type { ErrorInfo } from '../base/errors.ts';
+import type { MemberChanges } from '../proto/client/member-events.ts';
+import type { Tags } from '../proto/client/tags.ts';
+import type { JoinResponse } from '../proto/generated/quorate/v1/quorate.ts';
+import type { Writable } from '../proto/protobuf.ts';
+import type { Message } from '../transport/messages/envelope-codec.ts';
+import type { ProgramEntry } from '../transport/messages/program-notices.ts';
+
+/** Something that a server tells a program. */
+export type ProgramEvent = NonNullable<Writable<JoinResponse>['event']>;
+
+/** A program that connects. A server's own program needs no name. */
+export type NewProgram = Pick<ProgramEntry, 'name' | 'epoch' | 'startedAt' | 'kind'> & {
+  readonly tags: Tags;
+};
+
+/** The connection to a program. */
+export interface ProgramLink {
+  /** Whether the program must read before it gets more. `drained` of its attachment ends that. */
+  isFull(): boolean;
+  send(event: ProgramEvent): void;
+  /** Whether the program may get the messages of a topic. */
+  mayHandle(topic: string): boolean;
+  close(error: ErrorInfo): void;
+}
+
+/** The changes of the members for one reader. */
+export interface MemberFeed {
+  /** What has changed since the last call, or at first all; null: nothing. */
+  take(): MemberChanges | null;
+  stop(): void;
+}
+
+/** What a program reports about its own limits. `errors` and `dropped` are new since the last. */
+export interface ProgramReport {
+  readonly errors: number;
+  readonly dropped: number;
+  readonly handlerBytes: number;
+  readonly openCalls: number;
+}
+
+/** One connection of a program. `JoinRequest` in quorate.proto explains the methods. */
+export interface AttachedProgram {
+  readonly topics: ReadonlySet<string>;
+  /** Notes that the program does not hang. */
+  heard(report?: ProgramReport): void;
+  setTopic(topic: string, isHandled: boolean): void;
+  setTags(tags: Tags): void;
+  send(message: Omit<Message, 'sender' | 'to'>, to: string): void;
+  flush(id: number): void;
+  end(id: number, isLeaving: boolean): void;
+  broke(hadBroadcasts: boolean): void;
+  drained(): void;
+  /** Called when the connection has ended. */
+  closed(): void;
+}
+
+/** The programs of a cluster, and their messages. All of it works without a leader. */
+export interface ProgramsApi {
+  /** @returns the error if this server takes no such program now */
+  attach(program: NewProgram, link: ProgramLink): AttachedProgram | ErrorInfo;
+  /** Follows servers and programs. @param wake called when the feed may have something */
+  watch(wake: () => void): MemberFeed;
+}

@@ -1,0 +1,67 @@
+/**
+ * What servers tell each other about their programs. Notices travel among the messages of programs,
+ * as broadcasts with the empty topic, so they keep their order with those messages.
+ */
+
+import {
+  flag,
+  list,
+  record,
+  text,
+  type UnionOf,
+  u8,
+  u16,
+  u64,
+  union,
+  word,
+} from '../../base/encoding/format.ts';
+import { nameBytesMax } from '../../base/encoding/text-limits.ts';
+import { messageBytesMax, topicBytesMax } from '../../base/limits.ts';
+import { frameCodec } from './frame-codec.ts';
+
+/** The most notices in one message. A thousand programs with the largest tags fit. */
+export const noticesMax = 1000;
+
+/** What a server knows about a program that is connected to it, or was. */
+export interface ProgramEntry {
+  readonly name: string;
+  /** Counts the program's connections. Of two entries with one name, the higher epoch counts. */
+  readonly epoch: number;
+  readonly startedAt: number;
+  /** `caller`: it has not joined, and is only known so that answers find it. */
+  readonly kind: 'program' | 'caller' | 'server';
+  readonly health: 'alive' | 'dead' | 'left';
+  readonly tags: readonly { readonly name: string; readonly value: string }[];
+}
+
+const name = text(nameBytesMax, 'a name');
+
+const entry = record<ProgramEntry>({
+  name,
+  epoch: u64,
+  startedAt: u64,
+  kind: word(['program', 'caller', 'server']),
+  health: word(['alive', 'dead', 'left']),
+  tags: list(u8, record({ name, value: text(1024, 'a tag') }), 32, 'tags'),
+});
+
+const bodies = {
+  /** All programs and topics of the sender follow, up to `complete`. */
+  all: { code: 1, body: record({ wantsAnswer: flag, isAfterLoss: flag }) },
+  complete: { code: 2, body: record({}) },
+  program: { code: 3, body: record({ entry }) },
+  forgotten: { code: 4, body: record({ name }) },
+  topic: { code: 5, body: record({ topic: text(topicBytesMax, 'a topic'), isWanted: flag }) },
+  /** A program has lost a connection, and with it perhaps calls to it, and its own broadcasts. */
+  broke: { code: 6, body: record({ name, hadBroadcasts: flag }) },
+};
+
+/** One change of a server's programs or topics. */
+export type Notice = UnionOf<'type', typeof bodies>;
+
+/** Encodes and decodes the data of a message with notices. */
+export const noticesCodec = frameCodec(
+  list(u16, union<Notice, 'type'>('type', bodies, 'a notice'), noticesMax, 'notices'),
+  'notices',
+  messageBytesMax,
+);

@@ -1,0 +1,203 @@
+/**
+ * Programs that have joined send broadcasts and calls, while they and their servers come and go: in
+ * order, and by faults that each seed draws. message-checker.ts has the promises.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../../src/base/rng.ts';
+import { sample } from '../../soak.ts';
+import { Talker, topics, wrongList } from '../checkers/message-checker.ts';
+import { inMacroTask } from '../env/scheduler.ts';
+import type { SimHost } from '../env/sim-host.ts';
+import { type CalmCluster, withCluster } from './calm-cluster.ts';
+import { calmSwarm } from './many-servers.ts';
+
+class Stage {
+  readonly all: Talker[] = [];
+  readonly cluster: CalmCluster;
+  readonly rng: Rng;
+
+  constructor(cluster: CalmCluster, seed: number) {
+    this.cluster = cluster;
+    this.rng = new Rng(seed);
+    cluster.pass(2000);
+    for (let count = 0; count < 5; count++) this.add();
+    cluster.until(() => this.running.length === 5, 'the programs do not join');
+  }
+
+  get running(): readonly Talker[] {
+    return this.all.filter(({ state }) => state === 'runs');
+  }
+
+  pick<Item>(items: readonly Item[]): Item {
+    return items[this.rng.below(items.length)] as Item;
+  }
+
+  add(): void {
+    this.all.push(new Talker(this.cluster.world, this.all.length, this.rng));
+  }
+
+  /** Lets the programs talk for a time, in bursts, so that a move meets messages on their way. */
+  talk(millis: number): void {
+    for (const end = this.cluster.now + millis; this.cluster.now < end;) {
+      const { running } = this;
+      const to = this.rng.below(3) === 0 ? this.pick(running).name : this.pick(topics);
+      this.pick(running).send(to);
+      this.cluster.pass(this.rng.below(8) === 0 ? 60 : 0.3);
+    }
+  }
+
+  /** Stops a server in order, as running-server.ts does, and starts it again. */
+  restart(host: SimHost): void {
+    host.server?.askClientsToLeave();
+    host.stop();
+    for (let count = 0; host.isUp && count < 200; count++) this.talk(100);
+    this.talk(300);
+    host.start();
+  }
+
+  check(): void {
+    const { cluster, all } = this;
+    cluster.until(() => all.every(({ state }) => state !== 'joining'), 'a program does not join');
+    cluster.pass(15_000);
+    assert.is(wrongList(all), null);
+    for (const receiver of all) for (const sender of all) receiver.check(sender);
+    // After the faults, everything works again.
+    const marks = this.running.map((one) => one.sent.length);
+    for (const one of this.running) for (const other of this.running) one.send(other.name);
+    cluster.pass(1000);
+    const last = this.running.flatMap((one, at) => one.sent.slice(marks[at]));
+    assert.equal(new Set(last.map(({ outcome }) => outcome)), new Set(['done']));
+  }
+}
+
+function scenario(name: string, seeds: number, script: (stage: Stage) => void): void {
+  test(name, async () => {
+    for (let seed = 1; seed <= sample(seeds, 20 * seeds); seed++) {
+      const run = (cluster: CalmCluster): void => {
+        const stage = new Stage(cluster, seed);
+        script(stage);
+        stage.check();
+      };
+      await inMacroTask(() => withCluster(calmSwarm(3), seed, run)).catch((error) => {
+        throw Object.assign(error, { message: `seed ${seed}: ${error.message}` });
+      });
+    }
+  });
+}
+
+scenario('a rolling restart of the servers loses nothing, and fails no call', 4, (stage) => {
+  const { cluster, all } = stage;
+  for (const host of [...cluster.hosts, ...cluster.hosts]) {
+    stage.restart(host);
+    stage.talk(2500);
+  }
+  cluster.pass(1000);
+  const outcomes = all.flatMap(({ sent }) => sent.map(({ outcome }) => outcome));
+  assert.equal(new Set(outcomes), new Set(['done']));
+  assert.equal(
+    all.flatMap(({ gaps }) => gaps),
+    [],
+  );
+  assert.equal(
+    all.flatMap(({ events }) => events.filter((one) => !one.startsWith('join'))),
+    [],
+  );
+});
+
+scenario(
+  'a program that leaves is no failure, and its calls say that they did not run',
+  3,
+  (stage) => {
+    for (let count = 0; count < 10; count++) {
+      stage.add();
+      stage.talk(300);
+      const leaver = stage.pick(stage.running);
+      for (const one of stage.running) one.send(leaver.name);
+      leaver.leave();
+      for (let step = 0; step < 30; step++, stage.cluster.pass(0.3))
+        stage.pick(stage.running).send(leaver.name);
+    }
+    stage.cluster.pass(6000);
+    const outcomes = stage.running.flatMap(({ sent }) => sent.map(({ outcome }) => outcome));
+    assert.equal(new Set(outcomes), new Set(['done', 'STOPPING', 'UNREACHABLE']));
+    assert.equal(
+      stage.all.flatMap(({ events }) => events.filter((one) => one.startsWith('fail'))),
+      [],
+    );
+  },
+);
+
+scenario('a killed server is no failure of its programs, and a killed program is', 3, (stage) => {
+  const { cluster, all } = stage;
+  for (const isDark of [false, true]) {
+    const host = stage.pick(cluster.hosts);
+    host.kill(isDark);
+    stage.talk(8000);
+    host.start();
+    stage.talk(3000);
+  }
+  const failures = () =>
+    all.flatMap(({ events }) => events.filter((one) => one.startsWith('fail')));
+  assert.equal(failures(), []);
+  const [victim] = all as [Talker];
+  victim.kill(false);
+  cluster.pass(2000);
+  assert.equal(failures(), Array(4).fill(`fail ${victim.name}`));
+});
+
+scenario('without a majority, programs join and talk', 1, (stage) => {
+  for (const host of stage.cluster.hosts.slice(1)) host.kill(false);
+  stage.add();
+  stage.talk(8000);
+});
+
+scenario('a program that does not read misses broadcasts alone, and is told', 1, (stage) => {
+  const [sender, slow, ...others] = stage.all as [Talker, Talker, ...Talker[]];
+  slow.process.pause(3000);
+  for (let count = 0; count < 150; count++, stage.cluster.pass(15))
+    sender.send(slow.topics[0] as string, 100_000);
+  stage.cluster.pass(3000);
+  assert.ok((slow.got.get(sender.name)?.size ?? 0) < 150);
+  assert.equal(
+    others.flatMap(({ gaps }) => gaps),
+    [],
+  );
+  assert.equal(new Set(sender.sent.map(({ outcome }) => outcome)), new Set(['done']));
+});
+
+scenario(
+  'under faults, nothing comes twice or out of order, and every loss is told',
+  12,
+  (stage) => {
+    const { cluster, rng } = stage;
+    const { network } = cluster.world;
+    const upHost = () => stage.pick(cluster.hosts.filter(({ isUp }) => isUp));
+    const anyHost = () =>
+      rng.below(3) === 0 ? stage.pick(stage.running).host : stage.pick(cluster.hosts).number;
+    const faults = [
+      () => network.breakBetween(anyHost(), anyHost()),
+      () => network.breakBetween(upHost().number, upHost().number),
+      () => network.block(anyHost(), anyHost()),
+      () => network.unblockAll(),
+      () => upHost().process?.pause(rng.below(4000)),
+      () => stage.pick(stage.running).process.pause(rng.below(7000)),
+      () => stage.pick(stage.running).changeTag(),
+      () => stage.add(),
+      () => stage.running.length > 3 && stage.pick(stage.running).kill(rng.below(2) === 0),
+      () => stage.running.length > 3 && stage.pick(stage.running).leave(),
+      () => cluster.hosts.every(({ isUp }) => isUp) && upHost().kill(rng.below(2) === 0),
+      () => cluster.hosts.every(({ isUp }) => isUp) && stage.restart(upHost()),
+      () => cluster.hosts.find(({ isUp }) => !isUp)?.start(),
+    ];
+    for (let count = 0; count < 25; count++) {
+      stage.pick(faults)();
+      stage.talk(rng.below(2) === 0 ? rng.below(50) : rng.below(2500));
+    }
+    network.unblockAll();
+    for (const host of cluster.hosts) if (!host.isUp) host.start();
+  },
+);
+
+test.run();
