@@ -1,6 +1,7 @@
 /**
  * Completes what build.js has made to the package that npm installs. It adds the library, with its
- * types and its CommonJS form, and the lists of the packages that the bundles contain.
+ * types, its CommonJS form and the thread of its server, and the lists of the packages that the
+ * bundles contain.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -19,6 +20,8 @@ import {
 
 process.chdir(resolve(import.meta.dirname, '..'));
 const adapter = 'client/fleet/socket-io';
+/** The library starts this file by its name, which is therefore that of the source. */
+const threadMain = 'embedded-server-main';
 const compiler = 'node_modules/typescript-native/bin/tsc';
 execFileSync(process.execPath, [compiler, '-p', 'src/tsconfig.build.json'], { stdio: 'inherit' });
 fs.rmSync(`${program}/types`, { recursive: true, force: true });
@@ -27,11 +30,13 @@ copyTypes(`${adapter}.d.ts`);
 await commentSettings();
 copyTypesForRequire();
 const library = await bundle('index', 'dist/index.js', checkingNode);
+const thread = await bundle(threadMain, `dist/server/thread/${threadMain}.js`);
 await bundleCommonJs();
 await bundleAdapter('esm', 'js');
 await bundleAdapter('cjs', 'cjs');
-const outputs = { ...JSON.parse(fs.readFileSync('dist/outputs.json', 'utf8')), ...library };
-const earlier = ['main', 'index'].flatMap((name) => earlierFiles(name, outputs));
+const command = JSON.parse(fs.readFileSync('dist/outputs.json', 'utf8'));
+const outputs = { ...command, ...library, ...thread };
+const earlier = ['main', 'index', threadMain].flatMap((name) => earlierFiles(name, outputs));
 fs.writeFileSync(`${program}/.npmignore`, earlier.map((name) => `/${name}\n`).join(''));
 listPackages(Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs)));
 

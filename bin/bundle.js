@@ -41,7 +41,10 @@ if (parseInt(process.versions.node) < ${nodeMin})
 
 /** The source imports `.ts` files, and dist has only what was compiled from them. */
 export function withCompiledImports(text) {
-  return text.replace(/((?:from |import |import\(\s*)['"]\.[^'"]+)\.ts(?=['"])/g, '$1.js');
+  return text.replace(
+    /((?:from |import |import\(\s*|new URL\()['"]\.[^'"]+)\.ts(?=['"])/g,
+    '$1.js',
+  );
 }
 
 /** Servers that are running may still load files of the build that they were started from. */
@@ -60,9 +63,6 @@ const embedded = {
       export const bcryptSource = () => text;`;
   },
 };
-
-/** The modules of `embedded` that the library does not have. */
-const onlyInCommand = ['guard-source.js'];
 
 /** Our modules that load LMDB's addon, the only package that is installed with the program. */
 const addonLoaders = ['addon-path.js', 'lmdb-file.js'];
@@ -89,7 +89,7 @@ export async function bundle(name, entryPoint, options = {}) {
     metafile: true,
     plugins: [
       { name: 'require', setup: bundleRequire },
-      { name: 'embed', setup: (plugin) => embedFiles(plugin, name === 'main') },
+      { name: 'embed', setup: (plugin) => embedFiles(plugin, name) },
     ],
   });
   for (const file of earlierFiles(name, metafile.outputs)) {
@@ -128,14 +128,15 @@ function bundleRequire({ onLoad, onResolve }) {
 
 /** Replaces the modules in `embedded`. A module that was renamed would stay in the bundle, and
  * look for a file that only this repository has. So that fails the build. */
-function embedFiles({ onLoad, onEnd }, isCommand) {
-  const names = Object.keys(embedded);
-  const missing = new Set(names.filter((name) => isCommand || !onlyInCommand.includes(name)));
+function embedFiles({ onLoad, onEnd }, bundleName) {
+  const missing = new Set(Object.keys(embedded));
   onLoad({ filter: /\.js$/ }, async ({ path }) => {
     const name = basename(path);
     if (!path.startsWith(resolve('dist') + sep) || !missing.delete(name)) return undefined;
     return { contents: await embedded[name](path) };
   });
+  // Only the command has all of them.
+  if (bundleName !== 'main') return;
   onEnd(() => ({
     errors: [...missing].map((name) => ({ text: `the bundle has no module ${name} to replace` })),
   }));

@@ -8,7 +8,7 @@ import * as v from 'valibot';
 import { callback, having, optionsOf, take, text } from '../base/arguments.ts';
 import { invalidInput } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import type { Server } from './server.ts';
+import type { InnerServer, Server, ServerSurroundings } from './server.ts';
 import type { ServerConfig } from './settings/config.ts';
 
 /** Settings of an embedded server: those of docs/reference/configuration.md, in camel case. Times
@@ -42,8 +42,8 @@ export interface ServerOptions
   /** Receives the log messages of the server. @default warnings and errors go to standard error */
   readonly log?: Log | undefined;
   /**
-   * Called when the disk failed or an invariant broke. Nothing may be written any more: end the
-   * process. @default throws an uncaught error
+   * Called when the disk failed, an invariant broke, or the server's thread crashed. The server has
+   * ended then. @default throws an uncaught error
    */
   readonly onFatal?: ((reason: string) => void) | undefined;
   /**
@@ -73,25 +73,34 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
 });
 
 /**
- * Starts a server in this process.
+ * Starts a server in a thread of this process.
  * @throws QuorateError BAD_REQUEST with all errors of the options, or the error of a failed start:
  * port taken, data directory unreadable, damaged, in use, or of another cluster or server.
  * @example
  * const server = await createServer({ listen: '127.0.0.1:0', mdns: false, data: 'data/test' });
  * const client = await connect({ server });
  */
-export async function createServer(options: ServerOptions = {}): Promise<Server> {
+export function createServer(options: ServerOptions = {}): Promise<Server> {
+  return createServerBy(async (config, surroundings) => {
+    const { startInThread } = await import('./thread/server-thread.ts');
+    return startInThread(config, surroundings);
+  }, options);
+}
+
+/** Does what `createServer` does, with a given way to start the server. Tests that only need a
+ * server save the thread, which would load the server's code again. @internal */
+export async function createServerBy(
+  start: (config: ServerConfig, surroundings: ServerSurroundings) => Promise<InnerServer>,
+  options: ServerOptions,
+): Promise<Server> {
   const { log, onFatal, secret, signal, ...settings } = take(anyOptions, options, 'options');
   const own = ownOptions({ log, onFatal, secret, signal });
-  // The server's code is loaded only here, because most programs are only clients, and a server is
-  // ten times the code.
-  const [{ readConfig, withAbsolutePaths }, { startServer }, { stderrLog }, { withProgram }] =
-    await Promise.all([
-      import('./settings/config.ts'),
-      import('./server.ts'),
-      import('./process/stderr-log.ts'),
-      import('./with-program.ts'),
-    ]);
+  // This code is loaded only here, because most programs are only clients.
+  const [{ readConfig, withAbsolutePaths }, { stderrLog }, { withProgram }] = await Promise.all([
+    import('./settings/config.ts'),
+    import('./process/stderr-log.ts'),
+    import('./with-program.ts'),
+  ]);
   const { QUORATE_SECRET_FILE } = process.env;
   const environment = own.secret === undefined ? { QUORATE_SECRET_FILE } : {};
   const read = readConfig({ flags: {}, environment, options: settings, secret: own.secret });
@@ -101,7 +110,7 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   const logged =
     own.log ?? stderrLog(config.id, settings.logLevel == null ? 'warn' : config.logLevel);
   const surroundings = { log: logged, fatal: own.onFatal ?? crash, giveUp: own.signal };
-  return withProgram(await startServer(config, surroundings), config, logged);
+  return withProgram(await start(config, surroundings), config, logged);
 }
 
 async function nameWithoutId({ data, restoreFrom }: ServerConfig): Promise<string> {

@@ -24,7 +24,8 @@ export interface ReadyOptions {
 
 const anySignal = having<AbortSignal>('an AbortSignal', { aborted: 'boolean' });
 
-const signalOption = optionsOf<ReadyOptions>()({ signal: v.optional(anySignal) });
+/** Checks options that have only a signal. @internal */
+export const signalOption = optionsOf<ReadyOptions>()({ signal: v.optional(anySignal) });
 
 /** Checks once whether a replica is ready. A linearizable read proves both the leader and the
  * state, whereas the status may still name a leader that has died. @internal */
@@ -48,9 +49,12 @@ export async function whenReady(server: Supervisor, options: ReadyOptions = {}):
       else nodeClock.after(pauseMillis, done);
     });
     if (signal.aborted) throw abortReason(signal);
-    if (server.isStopping) {
-      throw new QuorateError('STOPPING', 'the server has stopped, or was removed from its cluster');
-    }
+    if (server.isStopping) throw hasEndedError();
     if (wasReady) return;
   }
+}
+
+/** The error for a call of a server that has ended. @internal */
+export function hasEndedError(): QuorateError {
+  return new QuorateError('STOPPING', 'the server has stopped, or was removed from its cluster');
 }

@@ -3,20 +3,18 @@
  * and gives them to each of its runs (running-server.ts).
  */
 
-import { randomUUID } from 'node:crypto';
 import { QuorateError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { Meters } from '../base/metrics/meters.ts';
 import { backgroundClock, nodeClock } from '../base/node-clock.ts';
-import { createClientDialer } from '../client/connection/client-dialer.ts';
 import type { Fleet } from '../client/types/fleet-shapes.ts';
 import { Timeline } from '../console/backend/timeline.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import { changedTags, type Tags } from '../proto/client/tags.ts';
-import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
+import { guarded } from '../replica/checkpoints/guarded-store.ts';
 import { checkSystem } from '../storage/disk/node-disk.ts';
 import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
-import { localStreams } from '../transport/network/local-stream.ts';
+import { LocalStream } from '../transport/network/local-stream.ts';
 import type { ClientDialer } from '../transport/transport.ts';
 import { tellsOwners } from './auth/local-accounts.ts';
 import { securityOf } from './auth/security.ts';
@@ -32,6 +30,7 @@ import {
 } from './data-directory/data-directory.ts';
 import { repairDirectory } from './data-directory/repair.ts';
 import { createFronts } from './fronts.ts';
+import { type LocalAccess, localDialer } from './local-dialer.ts';
 import { socketsMax } from './process/open-files.ts';
 import type { Ask } from './process/terminal.ts';
 import { type ReadyOptions, whenReady } from './readiness.ts';
@@ -101,6 +100,7 @@ export interface StartedServer extends InnerServer, Omit<Stopping, 'stop'> {
   /** Replaces all tags, as the setting does. */
   replaceTags(tags: Tags): void;
   readonly secret: ServerSecret;
+  readonly access: LocalAccess;
 }
 
 /**
@@ -172,6 +172,7 @@ export async function startServer(
   return Object.assign(serverOf(supervisor, runDeps, stop), {
     ...stopping,
     secret,
+    access: accessTo(supervisor, runDeps),
     replaceTags: (tags: Tags) => supervisor.run.setTags(tags),
     serveMetrics: (addresses: readonly string[]) => security.moveMetrics(fronts.http, addresses),
     useSecretFile: (path: string) => {
@@ -225,31 +226,24 @@ function serverOf(supervisor: Supervisor, deps: RunDeps, stop: Server['stop']): 
     },
     status: () => supervisor.run.status(),
     ready: (options) => whenReady(supervisor, options),
-    dialer: () => localDialer(supervisor, deps),
+    dialer: () => localDialer(accessTo(supervisor, deps), deps.config.open),
     stop,
     ended: supervisor.ended,
     [Symbol.asyncDispose]: stop,
   };
 }
 
-/** Makes the dialer for a client in the same process as a server. It reaches that server without a
- * socket, also after the server has restarted within the process. It reaches other servers over the
- * network, with the secret of that server. */
-function localDialer(server: Supervisor, { config, log }: RunDeps): ClientDialer {
-  const clientId = randomUUID();
-  // A server on loopback may get its secret only later, from its account.
-  const keys = { secret: config.secret, keptSecrets: config.open ? 'never' : 'only' } as const;
-  const network = createClientDialer(keys, { clock: backgroundClock });
+function accessTo(supervisor: Supervisor, { config, directory, log }: RunDeps): LocalAccess {
   return {
-    dial: async (address, signal, accepted) => {
-      if (!server.run.addresses.includes(address)) return network.dial(address, signal, accepted);
-      if (server.isStopping) {
-        throw new QuorateError('STOPPING', `${address}: the server of this process has stopped`);
-      }
-      const [near, far] = localStreams(guardedClock(backgroundClock, log), clientId);
-      server.run.accept(far);
-      return near;
+    identity: () => ({
+      peerId: peerIdOfKey(directory.identity.privateKey),
+      addresses: supervisor.run.addresses,
+      keys: config.secret?.understood ?? null,
+    }),
+    accept: (port, clientId) => {
+      if (supervisor.isStopping) return false;
+      supervisor.run.accept(new LocalStream(port, clientId, (work) => guarded(work, log)));
+      return true;
     },
-    stop: () => network.stop(),
   };
 }

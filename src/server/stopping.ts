@@ -31,8 +31,8 @@ export function checkedStopOptions(options?: StopOptions): StopOptions {
 
 /** How a server ended. */
 export interface ServerEnd {
-  /** `stopped`: on request; `removed`: by the cluster. */
-  readonly reason: 'stopped' | 'removed';
+  /** `stopped`: on request; `removed`: by the cluster; `failed`: see the option `onFatal`. */
+  readonly reason: 'stopped' | 'removed' | 'failed';
   /** The reason for the end, in one line for people. */
   readonly message: string;
 }

@@ -77,7 +77,7 @@ function withSpaceWaiters(status: ObservedStatus, peers: Peers): ObservedStatus 
 
 /** The status of a server that has stopped or halted. The core and gossip still have what they
  * knew last, which is not true any more. */
-function afterStop(last: ObservedStatus, alarm: string | null): ObservedStatus {
+export function afterStop(last: ObservedStatus, alarm: string | null): ObservedStatus {
   const members = last.members.map((member): MemberStatus => {
     return { ...member, health: member.peerId === last.self.peerId ? 'left' : 'unknown' };
   });

@@ -182,7 +182,7 @@ export function isStoreError(error: unknown): boolean {
 
 /** Wraps a callback that reads a store. The store's errors end that work, and not the process,
  * which may be a program that embeds the server. */
-function guarded<A extends unknown[]>(work: (...given: A) => void, log: Log) {
+export function guarded<A extends unknown[]>(work: (...given: A) => void, log: Log) {
   return (...given: A): void => {
     try {
       work(...given);

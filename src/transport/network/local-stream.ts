@@ -1,92 +1,120 @@
 /**
- * A client stream within one process: it connects a client to a server without a socket. Frames
- * arrive in the next turn of the event loop, in order, so the queue is never full.
+ * One end of a client stream within one process: it connects a client to a server over a
+ * MessagePort, usually across threads. The frames of one turn of the event loop are copied once,
+ * into a buffer that then moves to the other end.
  *
- * Invariant: an end gets no events after its close event.
+ * Invariant: a port has no limit of its own, so `send` refuses frames while the other end has not
+ * taken `unreadBytesMax`. An end gets no events after its close event.
  */
 
-import type { Clock } from '../../base/clock.ts';
+import type { MessagePort } from 'node:worker_threads';
+import { nodeClock } from '../../base/node-clock.ts';
 import type { ClientStream } from '../transport.ts';
-import { asBuffer } from './as-buffer.ts';
 
-/** Makes both ends of a stream, the client's first. */
-export function localStreams(
-  clock: Clock,
-  clientId: string,
-): readonly [ClientStream, ClientStream] {
-  const client = new LocalStream(clock, clientId);
-  const server = new LocalStream(clock, clientId);
-  client.other = server;
-  server.other = client;
-  client.isClient = true;
-  return [client, server];
-}
+/** The most bytes that wait for a blocked thread, besides one call of `send`. A thread takes this
+ * much in a few milliseconds. */
+const unreadBytesMax = 4 * 1024 * 1024;
 
-class LocalStream implements ClientStream {
+/** Frames that lie one behind the other, or the number of bytes that the other end has taken. */
+type Message = { readonly bytes: ArrayBuffer; readonly lengths: readonly number[] } | number;
+
+/** Wraps each handler of a stream. */
+type Guard = <A extends unknown[]>(handler: (...given: A) => void) => (...given: A) => void;
+
+/** A client stream on one port of a MessageChannel. It does not keep the process alive. */
+export class LocalStream implements ClientStream {
   readonly clientId: string;
   readonly isPrivate = true;
   readonly silentMillis = 0;
   /** Always 0. The count only shows that a slow frame is making progress, and frames on an
    * in-process stream arrive whole. */
   readonly receivedBytes = 0;
-  other: LocalStream | null = null;
-  isClient = false;
-  readonly #clock: Clock;
-  #onFrames: ((frames: readonly Uint8Array[]) => void) | null = null;
-  #onClose: (reason: string) => void = () => {};
-  /** Frames that arrived before `onFrames` set a handler. */
-  #early: Uint8Array[] = [];
-  #state: 'open' | 'closing' | 'closed' = 'open';
+  readonly #port: MessagePort;
+  readonly #guard: Guard;
+  #queued: Uint8Array[] = [];
+  /** The bytes that `send` has accepted, and the other end has not confirmed. */
+  #unreadBytes = 0;
+  /** The bytes that this end has taken, and not confirmed. */
+  #takenBytes = 0;
+  #onDrain = (): void => {};
+  /** Why the stream has closed; null: it is open. */
+  #reason: string | null = null;
 
-  constructor(clock: Clock, clientId: string) {
-    this.#clock = clock;
+  constructor(port: MessagePort, clientId: string, guard: Guard = (handler) => handler) {
+    this.#port = port;
     this.clientId = clientId;
+    this.#guard = guard;
+    port.once('close', () => {
+      this.#reason ??= 'the other side closed the stream';
+    });
   }
 
   send(frames: readonly Uint8Array[]): boolean {
-    if (this.#state !== 'open') return false;
-    this.#clock.afterTurn(() => this.other?.take(frames));
+    if (this.#reason !== null || this.#unreadBytes > unreadBytesMax) return false;
+    if (this.#queued.length === 0) nodeClock.afterTurn(() => this.#flush());
+    for (const frame of frames) {
+      this.#queued.push(frame);
+      this.#unreadBytes += frame.length;
+    }
     return true;
   }
 
   onFrames(handler: (frames: readonly Uint8Array[]) => void): void {
-    this.#onFrames = handler;
-    this.#clock.afterTurn(() => {
-      const early = this.#early;
-      this.#early = [];
-      if (early.length > 0 && this.#state !== 'closed') handler(early);
+    const deliver = this.#guard(handler);
+    // The port keeps the messages that arrive before it has a listener.
+    this.#port.on('message', (message: Message) => {
+      if (typeof message === 'number') this.#confirmed(message);
+      else deliver(this.#take(message.bytes, message.lengths));
     });
+    this.#port.unref();
   }
 
-  onDrain(): void {}
+  onDrain(handler: () => void): void {
+    this.#onDrain = this.#guard(handler);
+  }
 
   onClose(handler: (reason: string) => void): void {
-    this.#onClose = handler;
+    this.#port.once('close', () => this.#guard(handler)(this.#reason as string));
   }
 
   close(): void {
-    if (this.#state !== 'open') return;
-    this.#state = 'closing';
-    // The close is deferred like each `send`, so that it cannot overtake frames that were already
-    // sent.
-    this.#clock.afterTurn(() => {
-      this.end('the stream was closed here');
-      this.other?.end('the other side closed the stream');
+    this.#reason ??= 'the stream was closed here';
+    this.#flush();
+    this.#port.close();
+  }
+
+  #flush(): void {
+    const frames = this.#queued;
+    if (frames.length === 0) return;
+    this.#queued = [];
+    const lengths = frames.map(({ length }) => length);
+    // A frame may be a view of a pool, or of memory that its sender still uses. So it cannot move.
+    const packed = Buffer.allocUnsafeSlow(lengths.reduce((sum, length) => sum + length));
+    let at = 0;
+    for (const frame of frames) {
+      packed.set(frame, at);
+      at += frame.length;
+    }
+    this.#port.postMessage({ bytes: packed.buffer, lengths } satisfies Message, [packed.buffer]);
+  }
+
+  /** The frames are Buffers, like those of the network: a program's values are views of them. */
+  #take(bytes: ArrayBuffer, lengths: readonly number[]): readonly Uint8Array[] {
+    this.#takenBytes += bytes.byteLength;
+    if (this.#takenBytes >= unreadBytesMax / 4) {
+      this.#port.postMessage(this.#takenBytes);
+      this.#takenBytes = 0;
+    }
+    let end = 0;
+    return lengths.map((length) => {
+      end += length;
+      return Buffer.from(bytes, end - length, length);
     });
   }
 
-  take(sent: readonly Uint8Array[]): void {
-    if (this.#state === 'closed') return;
-    const frames = this.isClient ? sent.map(asBuffer) : sent;
-    // While earlier frames still wait for the handler, new frames queue behind them to keep the
-    // order.
-    if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
-    else this.#onFrames(frames);
-  }
-
-  end(reason: string): void {
-    if (this.#state === 'closed') return;
-    this.#state = 'closed';
-    this.#onClose(reason);
+  #confirmed(bytes: number): void {
+    const wasFull = this.#unreadBytes > unreadBytesMax;
+    this.#unreadBytes -= bytes;
+    if (wasFull && this.#unreadBytes <= unreadBytesMax) this.#onDrain();
   }
 }

@@ -14,8 +14,8 @@ import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
 import type { Consistency } from '../../../src/proto/client/client-messages.ts';
-import { createServer, type ServerOptions } from '../../../src/server/embed.ts';
-import type { Server } from '../../../src/server/server.ts';
+import { createServer, createServerBy, type ServerOptions } from '../../../src/server/embed.ts';
+import { type Server, startServer } from '../../../src/server/server.ts';
 import { newSecretText } from '../../../src/transport/network/network-secret.ts';
 import { freePort } from '../../support/process/free-port.ts';
 
@@ -23,8 +23,16 @@ const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-embedded-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
 function serve(id: string, more: ServerOptions = {}): Promise<Server> {
-  const place = { id, listen: '127.0.0.1:0', data: path.join(directory, id), mdns: false };
-  return createServer({ ...place, ...more });
+  return createServerBy(startServer, { ...placeOf(id), ...more });
+}
+
+/** Starts a server as programs do. Its thread loads the source again, which takes a second. */
+function serveInThread(id: string, more: ServerOptions = {}): Promise<Server> {
+  return createServer({ ...placeOf(id), ...more });
+}
+
+function placeOf(id: string): ServerOptions {
+  return { id, listen: '127.0.0.1:0', data: path.join(directory, id), mdns: false };
 }
 
 async function texts(client: Client, consistency: Consistency): Promise<readonly string[]> {
@@ -48,7 +56,7 @@ async function script(...lines: readonly string[]): Promise<readonly [number | n
 }
 
 test('a client of a server of its own process is a client like any other', async () => {
-  await using server = await serve('alone');
+  await using server = await serveInThread('alone');
   await using client = await connect({ server });
   await using other = await connect({ targets: server.addresses });
   assert.is((await client.append('by hand')).seq, 1);
@@ -117,7 +125,7 @@ test('a program may do what it likes with the memory of its values', async () =>
 
 test('when its server stops it goes on with the others, and knows their secret', async () => {
   const secret = newSecretText();
-  const first = await serve('first', { secret });
+  const first = await serveInThread('first', { secret });
   await using second = await serve('second', { secret, peers: first.addresses });
   await using client = await connect({ server: first });
   const { index } = await client.append('kept');
@@ -131,7 +139,7 @@ test('when its server stops it goes on with the others, and knows their secret',
 });
 
 test('a server that has stopped reports it to its local client', async () => {
-  const server = await serve('stopped');
+  const server = await serveInThread('stopped');
   await using client = await connect({ server });
   await client.append('x');
   await server.stop();

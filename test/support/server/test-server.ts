@@ -1,11 +1,12 @@
 /**
- * A real server in the process of a test.
+ * A real server on the thread of a test. A thread of its own would load the source again, which
+ * takes a second.
  */
 
 import { silentLog } from '../../../src/base/log.ts';
 import { mebibyte } from '../../../src/base/text/units.ts';
-import { createServer, type ServerOptions } from '../../../src/server/embed.ts';
-import type { Server } from '../../../src/server/server.ts';
+import { createServerBy, type ServerOptions } from '../../../src/server/embed.ts';
+import { type Server, startServer } from '../../../src/server/server.ts';
 import { timeoutOptions } from './election-timeouts.ts';
 
 /** Like `createServer`, on any free port of loopback, without mDNS or a log, with long election
@@ -14,7 +15,7 @@ export function createTestServer(options: ServerOptions): Promise<Server> {
   const defaults = { listen: '127.0.0.1:0', mdns: false, segmentBytesMax: 4 * mebibyte };
   // Elsewhere a server would make a secret, which most clients of the tests do not have.
   const accounts = process.platform === 'linux' ? {} : { localAccounts: ['all'] };
-  return createServer({
+  return createServerBy(startServer, {
     ...defaults,
     ...accounts,
     log: silentLog,
