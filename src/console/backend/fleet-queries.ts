@@ -35,7 +35,10 @@ function membersOf(request: NamesRequest, view: View) {
   const feed = view.replica.programs.watch(() => {});
   const { members: servers = [], programs = [] } = feed.take() ?? {};
   feed.stop();
-  const all = [...servers, ...programs.filter(({ health }) => health !== 'left')]
+  const all = [
+    ...servers.map((one) => ({ ...one, server: '' })),
+    ...programs.filter(({ health }) => health !== 'left'),
+  ]
     .map((member) => ({ ...member, tags: tagsText(member.tags, ', ') }))
     .filter(({ name, server, tags }) => find(utf8Text(`${name}\n${server}\n${tags}`)) >= 0);
   const rest = all

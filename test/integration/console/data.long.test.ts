@@ -12,6 +12,7 @@ import type { Browser, Page } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
+import { connect } from '../../../src/client/connect.ts';
 import { type Requirement, testWith } from '../../requirements.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
@@ -393,6 +394,22 @@ visit('the fleet has its programs, and finds owners by name and by key', async (
   assert.equal([await row('worker-1').count(), await row('worker-2').count()], [0, 1]);
   assert.equal(await findingsOf(page), []);
   await Promise.all(sets.map((one) => one.close()));
+});
+
+visit('a program is shown with its tags and its entities, until it leaves', async (hands) => {
+  const { lacks, open, row, sees } = hands;
+  const tags = { role: 'checkout' };
+  await using program = await connect({ targets: [stage!.address], join: { label: 'shop', tags } });
+  program.shards('entities/carts', { count: 256, value: String(program.name) }, async () => {});
+  await open('fleet?key=cart-7');
+  await row('role=checkout').getByText('connected to server1').waitFor();
+  await sees(`which ${program.name} owns`);
+  await page.getByRole('heading', { name: 'carts entities' }).waitFor();
+  assert.is(await page.getByRole('cell', { name: 'server', exact: true }).count(), 1);
+  await page.getByLabel('Program, tag').fill('role=check');
+  await sees('1 member');
+  await program.close();
+  await lacks('role=checkout');
 });
 
 visit('Top finds a prefix without a slash', async (hands) => {
