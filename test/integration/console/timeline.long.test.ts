@@ -49,6 +49,8 @@ const madeElsewhere = {
   'server/auth/security.ts': 1,
   'server/running-server.ts': 1,
   'client/support/refusals.ts': 1,
+  // It logs the sentences of client/fleet/program.ts.
+  'server/with-program.ts': 1,
 };
 
 /** Events that are logged at the level `debug` or by way of a table, and their files. */
