@@ -39,6 +39,7 @@ const madeElsewhere = {
   'replica/consensus/driver.ts': 1,
   'replica/snapshots/snapshot-sender.ts': 1,
   'storage/log/log-cleaner.ts': 1,
+  'server/thread/server-thread.ts': 1,
   // Their messages are in `unfound`.
   'cluster/join/catch-up.ts': 2,
   // They log the texts of errors and warnings.
