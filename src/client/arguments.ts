@@ -10,6 +10,7 @@ import {
   count,
   flag,
   having,
+  isPlain,
   listOf,
   objectOf,
   oneOf,
@@ -17,6 +18,7 @@ import {
   take,
   whole,
   wholeFrom,
+  wrong,
 } from '../base/arguments.ts';
 import { addressBytesMax } from '../base/encoding/address-list.ts';
 import { nameBytesMax } from '../base/encoding/text-limits.ts';
@@ -84,6 +86,7 @@ import type {
   WhileLeadingOptions,
   WhileLockedOptions,
 } from './types/calls.ts';
+import type { EntitiesOptions, EntityCallOptions, EntityMethods } from './types/entity-shapes.ts';
 import type {
   ConsumeOptions,
   DeadLetterOptions,
@@ -190,6 +193,27 @@ const machineApply = v.pipe(
   callback<MachineOptions<object, unknown, unknown>['apply']>(),
   v.check((apply) => apply.constructor.name !== 'AsyncFunction', 'must not be async'),
 );
+
+/** The options of `entities`, whatever the state. */
+type Hosting = EntitiesOptions<never, EntityMethods>;
+
+/** The methods of entities, as a Map. An entity must keep the names that every object has. */
+const entityMethods = v.pipe(
+  v.custom<EntityMethods>(isPlain, 'an object of functions'),
+  v.transform((methods) => {
+    const checked = Object.entries(methods).map(([name, method]) => {
+      if (!isMethodName(name)) throw wrong('cannot be the name of a method', name);
+      return [name, take(callback<typeof method>(), method, name).bind(methods)] as const;
+    });
+    return new Map(checked);
+  }),
+);
+
+/** Whether entities may have a method of this name. `await` calls `then`, `JSON.stringify` calls
+ * `toJSON`, and other code calls the methods of `Object`. */
+export function isMethodName(name: string): boolean {
+  return name !== 'then' && name !== 'toJSON' && !(name in Object.prototype);
+}
 
 const leaseIds = v.pipe(
   listOf(leaseId),
@@ -451,6 +475,21 @@ export const takes = {
     }),
     handler: v.optional(callback<ShardHandler>()),
   }),
+  entities: call({
+    name: v.pipe(line(1, machineNameBytesMax), lockName),
+    options: v.optional(
+      objectOf<Hosting>()({
+        load: callback<Hosting['load']>(),
+        methods: entityMethods,
+        alarm: v.optional(callback<NonNullable<Hosting['alarm']>>()),
+        unload: v.optional(callback<NonNullable<Hosting['unload']>>()),
+        idleMillis: v.optional(duration, 60_000),
+        ttlMillis: v.optional(ttl, 3000),
+        resultBytesMax: v.optional(count, 256 * 1024 * 1024),
+        onError: repeating.onError,
+      }),
+    ),
+  }),
   machine: call({
     name: v.pipe(line(1, machineNameBytesMax), lockName),
     options: objectOf<MachineOptions<object, unknown, unknown>>()({
@@ -502,6 +541,19 @@ export const leadershipTakes = { proclaim: call({ value: bytes, options: callOpt
 
 /** The functions that check and parse the arguments of the methods of `Shards`. */
 export const shardsTakes = call({ key: bytes, options: callOptions });
+
+/** The functions that check and parse the arguments of entities, and of their storage. */
+export const entityTakes = call({
+  id: line(1, 255),
+  options: optionsOf<EntityCallOptions>()({
+    ...limits,
+    ...once,
+    timeoutMillis: v.optional(v.pipe(duration, v.maxValue(3_600_000, 'an hour at most')), 30_000),
+  }),
+  key: line(1, 255),
+  prefix: v.optional(line(0, 255), ''),
+  delayMillis: v.nullable(v.pipe(waitLimit, v.maxValue(1e12, 'a delay of at most 30 years'))),
+});
 
 /** The functions that check and parse the arguments of the methods of `StateMachine`. */
 export const machineTakes = {

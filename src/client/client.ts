@@ -59,7 +59,7 @@ export interface Client
    * Closes the client and revokes its leases. Pending calls reject: writes that were sent with
    * DISCONNECTED, as they may still take effect, unsent writes with STOPPING. Loops over `follow`,
    * `watch` and `observe` end without an error, and so does `consume`. The handlers of `shards`
-   * and of messages end first, and can use the client meanwhile.
+   * and of messages, and the methods of entities, end first, and can use the client meanwhile.
    * @example
    * process.once('SIGTERM', () => void client.close());
    */

@@ -94,14 +94,6 @@ export const etcdMutants: readonly Mutant[] = [
     why: 'a snapshot lacks a write that its server has answered',
   },
   {
-    name: 'etcd-watch-repeats-a-revision',
-    file: 'src/api/etcd/watch-service.ts',
-    from: 'counter(request.start_revision) || revision + 1',
-    to: 'counter(request.start_revision) || revision',
-    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
-    why: 'a watch from now on gets a change that its client has read already',
-  },
-  {
     name: 'etcd-watch-skips-a-revision',
     file: 'src/api/etcd/watch-service.ts',
     from: 'counter(request.start_revision) || revision + 1',

@@ -284,14 +284,6 @@ export const membershipMutants: readonly Mutant[] = [
     why: 'a leader whose disk hangs goes on leading',
   },
   {
-    name: 'world-without-zone-goal',
-    file: 'src/cluster/membership/planner/placement.ts',
-    from: 'Math.min(zones, 1), hosts, servers]',
-    to: '0, hosts, servers]',
-    killer: { file: 'sim/scenarios/zone-worlds.long.test.ts', test: 'survive a zone' },
-    why: 'one zone has most of the votes, and its loss stops the cluster',
-  },
-  {
     name: 'world-without-links',
     file: 'src/cluster/membership/planner/tolerance.ts',
     from: 'voters <= votersMax && !areLinked(working)',

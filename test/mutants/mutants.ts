@@ -6,6 +6,7 @@
 import { backupMutants } from './backup-mutants.ts';
 import { bootstrapMutants } from './bootstrap-mutants.ts';
 import { electionMutants } from './election-mutants.ts';
+import { entityMutants } from './entity-mutants.ts';
 import { etcdMutants } from './etcd-mutants.ts';
 import { fleetMutants } from './fleet-mutants.ts';
 import { keyMutants } from './key-mutants.ts';
@@ -35,6 +36,7 @@ export const mutants: readonly Mutant[] = [
   ...streamMutants,
   ...lockMutants,
   ...fleetMutants,
+  ...entityMutants,
   ...etcdMutants,
   ...zooKeeperMutants,
   ...permissionMutants,

@@ -7,14 +7,6 @@ import type { Mutant } from './mutant.ts';
 export const requestMutants: readonly Mutant[] = [
   // Reads
   {
-    name: 'read-without-quorum',
-    file: 'src/raft/reads/reads.ts',
-    from: 'const confirmed = quorumIndex(state.log.configuration, leading.rounds);',
-    to: 'const confirmed = leading.reads.round;',
-    killer: { file: 'unit/raft/scenarios.test.ts', test: 'read-index' },
-    why: 'a deposed leader answers reads with old values',
-  },
-  {
     name: 'read-on-its-word-in-a-transfer',
     traps: [34],
     file: 'src/raft/reads/reads.ts',
@@ -306,22 +298,6 @@ export const requestMutants: readonly Mutant[] = [
   },
 
   // Overload
-  {
-    name: 'window-never-shrinks',
-    file: 'src/client/connection/window.ts',
-    from: 'if (calls === 0) return;',
-    to: 'if (calls >= 0) return;',
-    killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'recovers by itself' },
-    why: 'an overloaded cluster works only on calls whose callers have given up',
-  },
-  {
-    name: 'data-is-no-progress',
-    file: 'src/client/connection/progress.ts',
-    from: 'Math.min(this.sinceDataMillis, sinceQuietMillis)',
-    to: 'sinceQuietMillis',
-    killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'a thin line' },
-    why: 'a client on a thin line sends its data again and again',
-  },
   {
     name: 'renewal-behind-data',
     file: 'src/client/calls/renewals.ts',

@@ -1,12 +1,14 @@
 /**
  * The client's calls for a fleet of identical programs. What they start runs in the background
- * (../shards, ../machine), until it or the client is closed.
+ * (../entities, ../shards, ../machine), until it or the client is closed.
  */
 
 import { takes } from '../arguments.ts';
+import { EntitySet } from '../entities/entity-set.ts';
 import { ReplicatedState } from '../machine/replicated-state.ts';
 import { ShardSet } from '../shards/shard-set.ts';
 import type { FleetDeps } from '../support/fleet.ts';
+import type { Entities, EntitiesOptions, EntityMethods } from '../types/entity-shapes.ts';
 import type { MachineOptions, StateMachine } from '../types/machine-shapes.ts';
 import type { ShardHandler, Shards, ShardsOptions } from '../types/shard-shapes.ts';
 import type { Caller } from './caller.ts';
@@ -21,7 +23,7 @@ export interface Running {
 /** The calls on which a fleet is built. @internal */
 type Parts = Omit<FleetDeps, 'core'>;
 
-/** Calls about shards and state machines. */
+/** Calls about entities, shards and state machines. */
 export class FleetCalls {
   readonly #caller: Caller;
   readonly #deps: FleetDeps & Parts;
@@ -32,6 +34,39 @@ export class FleetCalls {
     this.#caller = caller;
     this.#deps = { ...parts, core: caller.core };
     this.#running = running;
+  }
+
+  /**
+   * Hosts and calls entities, such as carts or documents. Each lives in one of the programs that
+   * make this call with the same name, and runs its methods one at a time. What a call writes to
+   * the entity's storage takes effect exactly once, also through crashes and deploys.
+   * @param name 1 to 200 bytes, without `//` and without `/` at the end
+   * @param options how to `load` an entity, and its `methods`. Without options, the program only
+   *   calls. `entities<State, typeof methods>(name)` then gives it the types
+   * @throws BAD_REQUEST if a client that hosts has neither joined nor a server; CONFLICT if it
+   *   hosts this name already.
+   * @example
+   * const counters = client.entities('counters', {
+   *   load: ({ storage }) => ({ sum: storage.get<number>('sum') ?? 0 }),
+   *   methods: {
+   *     add(counter, amount: number, { storage }) {
+   *       counter.sum += amount;
+   *       storage.put('sum', counter.sum);
+   *       return counter.sum;
+   *     },
+   *   },
+   * });
+   * const sum: number = await counters.get('visits').add(1);
+   */
+  entities<State, Methods extends EntityMethods<State>>(
+    name: string,
+    options?: EntitiesOptions<State, Methods>,
+  ): Entities<Methods> {
+    const [checked, hosted] = [takes.entities.name(name), takes.entities.options(options as never)];
+    this.#caller.begin();
+    return this.#keep(
+      new EntitySet(checked, hosted, this.#deps),
+    ) as Entities<unknown> as Entities<Methods>;
   }
 
   /**

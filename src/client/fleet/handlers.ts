@@ -134,10 +134,7 @@ export class Handlers {
   /** Describes what the handler of a topic threw, which may be any value. */
   failureOf(name: string, error: unknown): Failure {
     this.#counts.errors += 1;
-    const cause = causeOf(error);
-    const reason = oneLine(cause.message, errorLengthMax);
-    const message = `the handler of "${name}" on ${this.#self} failed: ${reason}`;
-    return { code: 'HANDLER_FAILED', message, cause };
+    return failureOf(`the handler of "${name}" on ${this.#self}`, error);
   }
 
   /** Counts a message whose handler runs. @returns a function for the end of the handler */
@@ -150,6 +147,13 @@ export class Handlers {
       this.#running.delete(end);
     };
   }
+}
+
+/** Describes what a program's code threw. @param subject names that code */
+export function failureOf(subject: string, error: unknown): Failure {
+  const cause = causeOf(error);
+  const message = `${subject} failed: ${oneLine(cause.message, errorLengthMax)}`;
+  return { code: 'HANDLER_FAILED', message, cause };
 }
 
 function causeOf(error: unknown): NonNullable<Failure['cause']> {

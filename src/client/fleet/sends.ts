@@ -236,7 +236,8 @@ export class Sends {
   }
 }
 
-function failureError({ code, message, cause }: Failure): QuorateError {
+/** The exception for a failure. */
+export function failureError({ code, message, cause }: Failure): QuorateError {
   const error = new QuorateError(code, message);
   if (cause !== undefined) error.cause = Object.assign(new Error(cause.message), cause);
   return error;

@@ -54,7 +54,7 @@ export class ShardSet implements Shards {
     this.#stop = new FirstAbort([settings.signal, deps.closing]);
     const subject = (shard?: number) =>
       `shard${shard === undefined ? 's' : ` ${shard} of`} "${name}"`;
-    this.#report = reporter({ onError, subject, totals: this.#totals, fail: this.#fail });
+    this.#report = reporter({ onError, subject, totals: this.#totals, fail: this.fail });
     this.ended = this.#run();
   }
 
@@ -118,18 +118,25 @@ export class ShardSet implements Shards {
     await Promise.all([...this.#runs.values()].map((run) => run.ended));
   }
 
-  #ownerAt(shard: number): ShardOwner | null {
-    this.signal.throwIfAborted();
+  /** The owner of a shard by the table. Unlike `ownerOf`, this names this participant also while
+   * its handler is ending. */
+  holderOf(shard: number): ShardOwner | null {
     const { lease = 0, token = 0 } = this.#table.owners.get(shard) ?? {};
     const { value = '', count } = this.#table.participants.get(lease) ?? {};
     const isMine = lease === this.#participant?.lease.id;
     // Until a wrong count has ended this participant, it must not route by the shards of others.
     if (count !== this.count) return null;
-    if (isMine && !this.#participant?.runs.get(shard)?.isServing) return null;
     return { shard, value, key: this.#keys.shard(shard), token, isMine };
   }
 
-  readonly #fail = (error: unknown): void => {
+  #ownerAt(shard: number): ShardOwner | null {
+    this.signal.throwIfAborted();
+    const owner = this.holderOf(shard);
+    return owner?.isMine && !this.#participant?.runs.get(shard)?.isServing ? null : owner;
+  }
+
+  /** Ends this participant with an error. */
+  readonly fail = (error: unknown): void => {
     if (this.#stop.signal.aborted) return;
     this.#failure = { error };
     this.#stop.abort(error);
@@ -137,10 +144,10 @@ export class ShardSet implements Shards {
 
   async #run(): Promise<void> {
     try {
-      void this.#follow().catch(this.#fail);
+      void this.#follow().catch(this.fail);
       await this.#takePart();
     } catch (error) {
-      this.#fail(error);
+      this.fail(error);
     }
     await this.stop();
     this.#stop.stop();

@@ -1,6 +1,6 @@
 /**
- * What shards and state machines have in common. Both run in the background of a program, on the
- * client's other calls, and tell the program of their errors.
+ * What entities, shards and state machines have in common. They run in the background of a program,
+ * on the client's other calls, and tell the program of their errors.
  */
 
 import type { KeyCalls } from '../calls/key-calls.ts';

@@ -62,4 +62,11 @@ export class WatchedServer {
     }
     this.watches.applied();
   }
+
+  /** Ends `holdBack`. */
+  resume(machine: Machine): void {
+    [this.#machine, this.#held] = [machine, null];
+    this.watches.renewed();
+    this.watches.applied();
+  }
 }

@@ -8,6 +8,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import * as Y from 'yjs';
 import { freePort } from '../../../support/process/free-port.ts';
 import { Example, servers, waitMillisMax, withoutLeader } from './example.ts';
 
@@ -170,6 +171,35 @@ test('rate limiter: all servers together allow exactly the limit in each window'
   for await (const _ of client.watch({ key: 'requests/bob', only: 'delete', revision: 1, signal }))
     break;
   assert.is(await brief.ask('/bob'), 200, 'a new window has begun');
+});
+
+test('documents: no edit fails or is lost when programs are killed or stop', async () => {
+  assert.ok(readFileSync('docs/examples/documents.mjs', 'utf8').trimEnd().split('\n').length <= 50);
+  const start = async () => {
+    const port = await freePort();
+    const example = new Example('documents.mjs', `${port}`);
+    await example.says(/listening/);
+    return { example, url: `http://127.0.0.1:${port}` };
+  };
+  const [lasting, killed, stopped] = [await start(), await start(), await start()];
+  const edit = async (name: string, count: number) => {
+    const doc = new Y.Doc();
+    for (let at = 0; at < count; at++) {
+      const before = Y.encodeStateVector(doc);
+      doc.getText().insert(at, `${at % 10}`);
+      const body = Buffer.from(Y.encodeStateAsUpdate(doc, before));
+      const response = await fetch(`${lasting.url}/${name}`, { method: 'POST', body });
+      assert.is(response.status, 200, await response.text());
+      if (name === 'a' && at === 30) await killed.example.kill();
+      if (name === 'a' && at === 60) stopped.example.process.kill('SIGTERM');
+    }
+    const copy = new Y.Doc();
+    Y.applyUpdate(copy, await (await fetch(`${lasting.url}/${name}`)).bytes());
+    assert.is(copy.getText().toString(), '0123456789'.repeat(count / 10));
+  };
+  await Promise.all([...'abcdef'].map((name) => edit(name, 120)));
+  await stopped.example.end();
+  assert.is((await fetch(`${lasting.url}/a`, { method: 'POST', body: 'no update' })).status, 400);
 });
 
 test.run();

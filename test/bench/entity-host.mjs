@@ -1,0 +1,36 @@
+/**
+ * A program that hosts counters for entities.ts, and answers its calls.
+ */
+
+import { connect } from '../../dist/program/index.js';
+
+let client;
+
+const calls = {
+  async start({ targets, name }) {
+    client = await connect({ targets, join: true });
+    const counters = client.entities(name, {
+      load: ({ storage }) => ({ sum: storage.get('sum') ?? 0 }),
+      methods: {
+        add(counter, amount, { storage, setAlarm }) {
+          if (counter.sum === 0) setAlarm(86_400_000);
+          counter.sum += amount;
+          storage.put('sum', counter.sum);
+          return counter.sum;
+        },
+      },
+      alarm: () => {},
+    });
+    await counters.ready();
+  },
+  stop: () => client.close(),
+};
+
+process.on('message', async ({ id, call, ask }) => {
+  try {
+    process.send({ id, give: await calls[call](ask) });
+  } catch (error) {
+    process.send({ id, fault: `${error.code}: ${error.message}` });
+  }
+});
+process.on('disconnect', () => process.exit());
