@@ -249,7 +249,8 @@ export class MembershipRunner implements MembershipChanges {
       const input = this.#input(status);
       const leadingForMillis = this.#deps.clock.monotonicMillis() - this.#leadingSince;
       const stays = (id: MemberId) => ids.includes(id) && staysStandby(input, id, leadingForMillis);
-      ids = learners.filter((id) => isReady(input, id) || stays(id));
+      const ready = this.readyLearners(input);
+      ids = learners.filter((id) => ready.includes(id) || stays(id));
     } else {
       const leader = members.find(({ id }) => id === status.leader);
       const reported = this.#deps.gossip.record(leader?.peerId ?? '')?.standbys;
@@ -257,6 +258,11 @@ export class MembershipRunner implements MembershipChanges {
     }
     this.#proven = [...voters, ...votersOutgoing, ...ids];
     return ids;
+  }
+
+  /** The standbys that could take a vote now. Only the leader knows them. */
+  readyLearners(input = this.#input(this.#deps.core.status())): readonly MemberId[] {
+    return input.configuration.learners.filter((id) => isReady(input, id));
   }
 
   get hasLearners(): boolean {

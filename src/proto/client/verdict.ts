@@ -79,7 +79,7 @@ export function verdictOf(
   const faults = [
     ...outages,
     ...own,
-    ...alarmOf(status, own),
+    ...alarmOf(status, [...outages, ...own]),
     ...troublesOf(judged, status).filter((one) => one.members.length > 1 || !isTold(one)),
   ];
   const findings = [...faults, ...risksOf(status, wallMillis), ...notesOf(status)];
@@ -109,7 +109,8 @@ function outageOf({ leader, members, self, joint }: ObservedStatus): readonly Fi
     findingOf(kind, 'outage', advised(summary, todo), names),
   ];
   if (self.role === 'stopped') {
-    return outage('halted', 'this server takes no part in its cluster', 'use another server');
+    const why = self.alarm ?? 'it has stopped: start it again';
+    return [findingOf('halted', 'outage', ['this server takes no part in its cluster', why])];
   }
   if (leader === null) {
     const missing = voters.filter((one) => one.silentMillis !== 0).map(({ name }) => name);
@@ -134,7 +135,7 @@ function outageOf({ leader, members, self, joint }: ObservedStatus): readonly Fi
   return isLeaderUnable ? outage('leader', 'the leader cannot store writes', wait) : [];
 }
 
-/** The server's alarm, if none of its own findings has it: the reason of a halt or a repair. */
+/** The server's alarm, if none of its own findings has it: the reason of a repair. */
 function alarmOf({ self: { name, alarm } }: ObservedStatus, own: readonly Finding[]) {
   if (alarm === null || own.some(({ message }) => alarm.includes(message))) return [];
   return [findingOf('alarm', 'alarm', [`${name} needs attention`, alarm], [name])];

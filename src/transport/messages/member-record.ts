@@ -33,11 +33,8 @@ export const standbysMax = 64;
 /** The most members that a record lists as without a link. */
 export const unlinkedMax = 16;
 
+/** The member ids of the standbys, as the leader of `term` reports them. */
 const standbys = v.object({ term: positive, ids: list(positive, standbysMax) });
-
-/** The member ids of the standbys (learners that have caught up and can replace a voter), as the
- * leader of `term` reports them. */
-export type Standbys = Readonly<v.InferOutput<typeof standbys>>;
 
 const stateHash = v.object({ index: counter, hash: hex(32, 32) });
 

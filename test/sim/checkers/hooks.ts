@@ -80,7 +80,7 @@ function installMaintenance(): void {
     const verdict = askToExit.call(this, member, waitedMillis);
     if (verdict !== 'exit') return verdict;
     const others = canStop.call(this, [member], '');
-    watcher?.released(member, others.ok && others.value.canStop ? this.standbys() : []);
+    watcher?.released(member, others.ok && others.value.canStop ? this.readyLearners() : []);
     return verdict;
   };
   const { change } = Driver.prototype;
