@@ -19,15 +19,15 @@ export const entityMutants: readonly Mutant[] = [
   {
     name: 'entity-writes-without-a-fence',
     file,
-    from: '{ fence: lock, signal: lock.signal }',
-    to: '{ signal: lock.signal }',
+    from: 'await this.#asOwner(actions);',
+    to: 'await this.#deps.keys.txn({ do: actions }, { signal: this.#home.lock.signal });',
     killer: checker,
     why: 'a former owner overwrites the calls that the new one has acknowledged',
   },
   {
     name: 'entity-read-by-a-former-owner',
     file,
-    from: 'if (!end.isConfirmed) await this.#confirm();',
+    from: 'if (!end.isConfirmed) await this.#asOwner([]);',
     to: '',
     killer: checker,
     why: 'a read goes back behind an acknowledged call',

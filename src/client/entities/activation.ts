@@ -163,7 +163,7 @@ export class Activation {
       const end = await this.#inLine(() => this.#execute(job, isWanted));
       outcome = end.outcome;
       // The next turn need not wait for this read.
-      if (!end.isConfirmed) await this.#confirm();
+      if (!end.isConfirmed) await this.#asOwner([]);
     } catch (error) {
       outcome = this.#outcomeOf(error, job.request);
     }
@@ -263,11 +263,10 @@ export class Activation {
   }
 
   async #commit(changes: readonly KeyAction[], result?: Promise<KeyAction>): Promise<void> {
-    const { lock } = this.#home;
     const alarm = this.#storage?.alarm;
     try {
       const actions = result === undefined ? changes : [...changes, await result];
-      await this.#deps.keys.txn({ do: actions }, { fence: lock, signal: lock.signal });
+      await this.#asOwner(actions);
     } catch (error) {
       // The commit may still take effect. The client holds the next read back until that is known.
       this.#storage = null;
@@ -282,7 +281,7 @@ export class Activation {
   /** The stored result of a call; null: it has none. */
   async #remembered({ once, caller, call, isInDoubt }: Request): Promise<Outcome | null> {
     if (once === null && !isInDoubt) return null;
-    const [read] = await this.#confirm([
+    const [read] = await this.#asOwner([
       { range: this.#deps.names.result(this.#id, once ?? caller) },
     ]);
     const [found] = read?.kind === 'range' ? read.keys : [];
@@ -291,11 +290,12 @@ export class Activation {
     return once !== null || stored === call ? { result } : null;
   }
 
-  /** Reads, if the shard is still this program's. The lease would show that only by clocks. */
-  async #confirm(reads: readonly KeyAction[] = []) {
+  /** Reads or writes, if the shard is still this program's. The lease would show that only by
+   * clocks. The option `fence` would nest the transaction, which then shares no log entry. */
+  async #asOwner(actions: readonly KeyAction[]) {
     const { key, token, signal } = this.#home.lock;
-    const read = { if: [{ keys: key, createRevision: token }], do: reads };
-    const { succeeded, results } = await this.#deps.keys.txn(read, { signal });
+    const fenced = { if: [{ keys: key, createRevision: token }], do: actions };
+    const { succeeded, results } = await this.#deps.keys.txn(fenced, { signal });
     if (succeeded) return results;
     throw new QuorateError('FENCED', 'the entity has another owner');
   }
