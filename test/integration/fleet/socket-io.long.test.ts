@@ -10,7 +10,7 @@ import { Server } from 'socket.io';
 import { io, type Socket } from 'socket.io-client';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createAdapter } from '../../../src/client/fleet/socket-io.ts';
+import { createAdapter } from '../../../src/client/socket-io/adapter.ts';
 import type { Fleet } from '../../../src/client/types/fleet-shapes.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
@@ -115,7 +115,9 @@ test("each client gets each sender's events in order", async () => {
   await Promise.all(all.map((one) => one.order('count', 1000)));
   const numbers = Array.from({ length: 1000 }, (_, at) => at + 1);
   for (const { counted } of all) {
-    await eventually('all events', () => Object.values(counted).flat().length >= 3000);
+    const count = () => Object.values(counted).flat().length;
+    const what = () => `${count()} of 3000 events: ${[...programs.values()].map(({ out }) => out)}`;
+    await eventually(what, () => count() >= 3000);
     assert.equal(counted, { a: numbers, b: numbers, c: numbers });
   }
 });
@@ -144,13 +146,15 @@ test('while a process is killed, the others go on, and stop waiting for it', asy
 
 test('a program that closes Socket.IO and its server exits', async () => {
   const program = programs.get('b') as Running;
+  // The kill in the test before has made it print that events may be lost.
+  const before = program.out.length;
   program.end('SIGTERM');
   assert.is(await within(30_000, 'the exit', program.ended), 0, program.out);
-  assert.not.match(program.out, 'has not reached');
+  assert.not.match(program.out.slice(before), 'may be lost');
 });
 
 test('what the adapter cannot do is refused', () => {
-  assert.throws(() => createAdapter({} as Fleet), /the server that createServer returns/);
+  assert.throws(() => createAdapter({} as Fleet), /what createServer or connect returns/);
   const fleet = { handle() {} } as unknown as Fleet;
   assert.throws(() => createAdapter(fleet, { key: 'a' } as object), /no option "key"/);
   const adapter = createAdapter(fleet);
