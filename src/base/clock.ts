@@ -43,3 +43,29 @@ export function afterEvents(clock: Clock, delayMillis: number, then: () => void)
     },
   };
 }
+
+/** A clock whose timers all end with `stop`, also those that are set later. A timer that is left
+ * would keep the process alive. */
+export function stoppable(clock: Clock): Clock & { stop(): void } {
+  const timers = new Set<Timer>();
+  let isStopped = false;
+  return {
+    source: clock.source ?? clock,
+    monotonicMillis: () => clock.monotonicMillis(),
+    wallMillis: () => clock.wallMillis(),
+    afterTurn: (then) => clock.afterTurn(then),
+    after: (delayMillis, then) => {
+      if (isStopped) return { cancel: () => {} };
+      const timer = clock.after(delayMillis, () => {
+        timers.delete(timer);
+        then();
+      });
+      timers.add(timer);
+      return { cancel: () => void (timers.delete(timer) && timer.cancel()) };
+    },
+    stop: () => {
+      isStopped = true;
+      for (const timer of timers) timer.cancel();
+    },
+  };
+}

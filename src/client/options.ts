@@ -127,8 +127,8 @@ export interface ConnectOptions {
    * locks go on by themselves. A move to a better server is only `connected`. @default none */
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
   /** Gets the error if the cluster keeps refusing something that the client repeats without a time
-   * limit, such as `consume` while the quota is full, and of messages that no caller awaits. Each code comes at most once a minute.
-   * @default prints it with `console.error` */
+   * limit, such as `consume` while the quota is full, and of messages that no caller awaits. Each
+   * code comes at most once in ten seconds. @default prints it with `console.error` */
   readonly onRefusal?: ((error: QuorateError) => void) | undefined;
   /** Aborts the attempt to connect. The signal has no effect on a connected client. */
   readonly signal?: AbortSignal | undefined;

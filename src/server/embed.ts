@@ -80,11 +80,14 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
  * const server = await createServer({ listen: '127.0.0.1:0', mdns: false, data: 'data/test' });
  * const client = await connect({ server });
  */
-export function createServer(options: ServerOptions = {}): Promise<Server> {
-  return createServerBy(async (config, surroundings) => {
+export async function createServer(options: ServerOptions = {}): Promise<Server> {
+  const server = await createServerBy(async (config, surroundings) => {
     const { startInThread } = await import('./thread/server-thread.ts');
     return startInThread(config, surroundings);
   }, options);
+  // The server no longer stops with a program that hangs. It notices that by the program's pings.
+  server.program.start();
+  return server;
 }
 
 /** Does what `createServer` does, with a given way to start the server. Tests that only need a
@@ -92,7 +95,7 @@ export function createServer(options: ServerOptions = {}): Promise<Server> {
 export async function createServerBy(
   start: (config: ServerConfig, surroundings: ServerSurroundings) => Promise<InnerServer>,
   options: ServerOptions,
-): Promise<Server> {
+): Promise<Server & { readonly program: { start(): void } }> {
   const { log, onFatal, secret, signal, ...settings } = take(anyOptions, options, 'options');
   const own = ownOptions({ log, onFatal, secret, signal });
   // This code is loaded only here, because most programs are only clients.

@@ -57,6 +57,8 @@ export interface ServerSurroundings {
 
 /** A running server. */
 export interface Server extends Fleet {
+  /** The name by which other members call this program: the setting `id`. */
+  readonly name: string;
   readonly peerId: string;
   /** The addresses at which others reach this server, `host:port`. */
   readonly addresses: readonly string[];
@@ -88,7 +90,7 @@ export interface Server extends Fleet {
 }
 
 /** A server without its program, which with-program.ts adds. @internal */
-export type InnerServer = Omit<Server, Exclude<keyof Fleet, 'setTags'>>;
+export type InnerServer = Omit<Server, 'name' | Exclude<keyof Fleet, 'setTags'>>;
 
 /** A server, with functions that only its own process may call. @internal */
 export interface StartedServer extends InnerServer, Omit<Stopping, 'stop'> {

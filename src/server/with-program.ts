@@ -54,6 +54,7 @@ export function withProgram(inner: InnerServer, config: ServerConfig, log: Log) 
   };
   const own = {
     program,
+    name: program.name,
     watchMembers: (options) => program.watchMembers(options),
     handle: program.handle.bind(program),
     onGap: program.onGap.bind(program),

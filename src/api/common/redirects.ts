@@ -57,7 +57,8 @@ export interface RedirectedClient {
    * (`forOperators`). */
   readonly usesData: boolean;
   /** Whether the client is taking a backup, carries a program's messages, or all its open calls are
-   * answered by this server without a leader. After a move such work would begin again, and in an outage never end. */
+   * answered by this server without a leader. After a move such work would begin again, and in an
+   * outage never end. */
   readonly needsThisServer: boolean;
   /** Tells the client that the cluster's status has changed, so that it may choose another
    * server. */

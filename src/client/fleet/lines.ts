@@ -144,10 +144,12 @@ export class Lines {
     ended: (line, error) => {
       if (line === this.#current) return this.#endCurrent(false);
       this.#deps.targets.left(line.link.address);
+      const wasReady = this.#next?.isReady;
       this.#next = null;
       if (error !== null) this.#owner.refused(error);
-      // The old line may have been told to end already. It then ends without a successor.
-      this.#open();
+      // The old line has been told to end already, and misses what comes from then on.
+      if (wasReady) this.#endCurrent(false);
+      else this.#open();
     },
   };
 
@@ -175,7 +177,7 @@ export class Lines {
     line.close();
     this.#current = null;
     if (this.#left !== null) return this.#left();
-    if (!isClean || !this.#next?.isReady) {
+    if (!isClean) {
       this.#broken = { hadBroadcasts: line.hasBroadcast || this.#broken?.hadBroadcasts === true };
       this.#deps.targets.left(line.link.address);
       this.#owner.broke();

@@ -32,7 +32,7 @@ export interface Fleet {
    * Returns a `join` for each member that runs now, this one too, and then all changes. A loop that
    * falls behind skips to the present state. It ends with this program.
    * @example
-   * for await (const { type, member } of server.watchMembers()) {
+   * for await (const { type, member } of client.watchMembers()) {
    *   console.log(type, member.name, member.tags);
    * }
    */
@@ -42,7 +42,7 @@ export interface Fleet {
    * @param tags the new values; null removes a tag
    * @throws QuorateError BAD_REQUEST for a wrong name or value, or more than 32 tags or 1024 bytes
    * @example
-   * server.setTags({ version: '2', draining: null });
+   * client.setTags({ version: '2', draining: null });
    */
   setTags(tags: Readonly<Record<string, string | null>>): void;
   /**
@@ -52,7 +52,7 @@ export interface Fleet {
    * @returns a function that removes the handler
    * @throws QuorateError CONFLICT if the topic has a handler
    * @example
-   * server.handle('greet', (name: string, from) => `hello ${name}, says ${from}`);
+   * client.handle('greet', (name: string, from) => `hello ${name}, says ${from}`);
    */
   handle<Data = unknown>(topic: string, handler: MessageHandler<Data>): () => void;
   /**
@@ -61,15 +61,15 @@ export interface Fleet {
    * @returns a function that removes the listener
    * @example
    * const cache = new Map<string, string>();
-   * server.onGap(() => cache.clear());
+   * client.onGap(() => cache.clear());
    */
   onGap(listener: () => void): () => void;
   /**
    * Resolves when all servers that run have this program's topics, tags and earlier messages.
    * @throws QuorateError TIMEOUT if a server has not confirmed that within two seconds
    * @example
-   * server.handle('news', console.log);
-   * await server.flush();
+   * client.handle('news', console.log);
+   * await client.flush();
    */
   flush(): Promise<void>;
   /**
@@ -79,7 +79,7 @@ export interface Fleet {
    * @throws QuorateError OVERLOADED, NOT_MEMBER, UNREACHABLE: nothing was sent. TIMEOUT,
    *   DISCONNECTED: some may lack it. TOO_LARGE: the data has more than 2 MiB.
    * @example
-   * await server.broadcast('invalidate', { key: 'users/7' });
+   * await client.broadcast('invalidate', { key: 'users/7' });
    */
   broadcast(topic: string, data?: unknown): Promise<void>;
   /**
@@ -89,7 +89,7 @@ export interface Fleet {
    *   member or handler), UNREACHABLE, OVERLOADED, STOPPING: no handler ran. TIMEOUT,
    *   DISCONNECTED: it may have.
    * @example
-   * const greeting = await server.call<string>('web-3', 'greet', 'Ada', { timeoutMillis: 500 });
+   * const greeting = await client.call('web-3', 'greet', 'Ada', { timeoutMillis: 500 });
    */
   call<Reply = unknown>(
     name: string,

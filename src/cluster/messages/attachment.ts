@@ -5,7 +5,7 @@
  * it misses then are reported as a gap, in their place among the others.
  */
 
-import type { Timer } from '../../base/clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Tags } from '../../proto/client/tags.ts';
@@ -19,7 +19,7 @@ import { bytesOf, type Message } from '../../transport/messages/envelope-codec.t
 import type { ProgramEntry } from '../../transport/messages/program-notices.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import { listedMillis } from './directory.ts';
-import type { Hub } from './hub.ts';
+import type { Exchange } from './exchange.ts';
 
 /** How long a program whose connection has ended has to show up again before it fails,
  * milliseconds: a few handshakes. */
@@ -30,6 +30,22 @@ const silentSecondsMax = 5;
 
 const gap: ProgramEvent = { $case: 'gap', value: {} };
 
+/** What an attachment needs of the hub that has it. hub.ts explains the methods. */
+export interface AttachmentHub {
+  readonly clock: Clock;
+  readonly exchange: Exchange;
+  route(from: Attachment, message: Message, to: string): void;
+  subscribe(attachment: Attachment, topic: string, isHandled: boolean): void;
+  publish(attachment: Attachment): void;
+  forget(attachment: Attachment): void;
+  forgetCalls(attachment: Attachment): void;
+  broke(name: string, hadBroadcasts: boolean): void;
+  reported(attachment: Attachment, report: ProgramReport): void;
+  count(attachment: Attachment, way: 'in' | 'out', bytes: number): void;
+  hasRoom(attachment: Attachment, way: 'in' | 'out', times: number): boolean;
+  resume(): void;
+}
+
 export class Attachment implements AttachedProgram {
   readonly topics = new Set<string>();
   /** The members that this program has called since they last failed. */
@@ -39,16 +55,20 @@ export class Attachment implements AttachedProgram {
   report: ProgramReport | null = null;
   entry: ProgramEntry;
   readonly link: ProgramLink;
-  readonly #hub: Hub;
+  readonly #hub: AttachmentHub;
   readonly #queue = new Queue<readonly [ProgramEvent, bytes: number]>();
   /** The servers that had not confirmed this program's topics when it was told that all have, and
    * the barrier that they must answer. They may leave out broadcasts until then. */
   #unaware: { readonly servers: Set<PeerId>; readonly id: number } | null = null;
+  /** The ids of the flushes that wait for the barrier in progress to end; null: there is none. */
+  #flushes: number[] | null = null;
+  #hasBroken = false;
+  #isEnding = false;
   #silentSeconds = 0;
   #state: 'open' | 'ended' | 'closed' = 'open';
   #timer: Timer | null = null;
 
-  constructor(entry: ProgramEntry, link: ProgramLink, hub: Hub) {
+  constructor(entry: ProgramEntry, link: ProgramLink, hub: AttachmentHub) {
     this.entry = entry;
     this.link = link;
     this.#hub = hub;
@@ -81,17 +101,19 @@ export class Attachment implements AttachedProgram {
     this.#hub.route(this, { sender: this.entry.name, kind, id, topic, data }, to);
   }
 
+  /** Flushes share barriers, so that many of them cost the other servers little. */
   flush(id: number): void {
-    const { exchange } = this.#hub;
-    exchange.barrier((barrier, late) => {
-      this.#unaware ??= { servers: new Set([...late, ...exchange.failed]), id: barrier };
-      this.done(id, lateError(late));
-    });
+    if (this.#flushes === null) this.#confirm([id]);
+    else this.#flushes.push(id);
   }
 
   end(id: number, isLeaving: boolean): void {
-    if (isLeaving && this.isOpen) this.#change({ health: 'left' });
-    this.#hub.exchange.barrier((_, late) => {
+    const { exchange } = this.#hub;
+    if (this.#state !== 'open' || this.#isEnding) return;
+    this.#isEnding = true;
+    // Without an exchange, this is a server's own program that has never used messages.
+    if (isLeaving && exchange.isActive) this.#change({ health: 'left' });
+    exchange.barrier((_, late) => {
       if (!this.isOpen) return;
       this.#push({ $case: 'done', value: { id, error: lateError(late) } }, 0);
       this.#finish('ended');
@@ -101,7 +123,8 @@ export class Attachment implements AttachedProgram {
   }
 
   broke(hadBroadcasts: boolean): void {
-    this.#hub.broke(this.entry.name, hadBroadcasts);
+    if (!this.#hasBroken) this.#hub.broke(this.entry.name, hadBroadcasts);
+    this.#hasBroken = true;
   }
 
   drained(): void {
@@ -172,9 +195,21 @@ export class Attachment implements AttachedProgram {
     this.closed();
   }
 
-  /** Ends the timers, because a newer connection or the server's end makes them pointless. */
+  /** Ends the timer, because a newer connection has made it pointless. */
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  #confirm(ids: readonly number[]): void {
+    const { exchange } = this.#hub;
+    const waiting: number[] = [];
+    this.#flushes = waiting;
+    exchange.barrier((barrier, late) => {
+      this.#unaware ??= { servers: new Set([...late, ...exchange.failed]), id: barrier };
+      this.#flushes = null;
+      for (const id of ids) this.done(id, lateError(late));
+      if (waiting.length > 0) this.#confirm(waiting);
+    });
   }
 
   #push(event: ProgramEvent, bytes: number): void {

@@ -128,10 +128,6 @@ export class Directory {
     });
   }
 
-  stop(): void {
-    for (const timer of this.#absences.values()) timer.cancel();
-  }
-
   #changed(name: string): void {
     for (const reader of this.#readers) {
       // Names come and go, so a reader that does not read would collect them without end.

@@ -74,6 +74,10 @@ export class Exchange {
     this.#deps = deps;
   }
 
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
   /** The servers that run, or probably do, this one too. */
   get running(): readonly PeerId[] {
     return this.#peers(({ health }) => health === 'alive' || health === 'unknown');

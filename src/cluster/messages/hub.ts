@@ -7,7 +7,7 @@
  * much of a limit as it leaves free, so no program takes another's room. Source: docs/adr/0002.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts';
+import { stoppable, type Timer } from '../../base/clock.ts';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
 import { openCallsMax } from '../../base/limits.ts';
 import { Meters } from '../../base/metrics/meters.ts';
@@ -22,7 +22,7 @@ import type {
 } from '../../replica/programs.ts';
 import { bytesOf, type Message } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
-import { Attachment, pairsOf } from './attachment.ts';
+import { Attachment, type AttachmentHub, pairsOf } from './attachment.ts';
 import { Directory } from './directory.ts';
 import { barrierIdEnd, Exchange } from './exchange.ts';
 import { Messenger, type MessengerDeps } from './messenger.ts';
@@ -37,8 +37,8 @@ const overloaded: ErrorInfo = {
   message: 'this program sends faster than the members receive: nothing was sent',
 };
 
-export class Hub implements ProgramsApi {
-  readonly clock: Clock;
+export class Hub implements ProgramsApi, AttachmentHub {
+  readonly clock: ReturnType<typeof stoppable>;
   readonly messenger: Messenger;
   readonly exchange: Exchange;
   readonly #deps: MessengerDeps;
@@ -57,18 +57,23 @@ export class Hub implements ProgramsApi {
 
   /** @param bytesMax the limit for messages that wait to be sent, and again for those received */
   constructor(bytesMax: number, deps: MessengerDeps) {
-    const { clock, rng, roster, transport } = deps;
+    const { rng, roster, transport } = deps;
+    const clock = stoppable(deps.clock);
     this.clock = clock;
     this.#deps = deps;
     this.#bytesMax = bytesMax;
     this.#counts = (deps.meters ?? new Meters(clock)).messages;
     const directory = new Directory(clock, roster);
     this.#directory = directory;
-    this.messenger = new Messenger(bytesMax, deps, {
-      deliver: (from, message) => this.#received(from, message),
-      lost: (from, isNewStream) => this.exchange.lost(from, isNewStream),
-      isHeld: () => this.#waitsForOwn,
-    });
+    this.messenger = new Messenger(
+      bytesMax,
+      { ...deps, clock },
+      {
+        deliver: (from, message) => this.#received(from, message),
+        lost: (from, isNewStream) => this.exchange.lost(from, isNewStream),
+        isHeld: () => this.#waitsForOwn,
+      },
+    );
     this.exchange = new Exchange({
       ...{ clock, rng, roster, directory, self: transport.self, messenger: this.messenger },
       gap: () => this.#gap(),
@@ -141,9 +146,7 @@ export class Hub implements ProgramsApi {
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    for (const one of this.#attached.values()) one.stop();
-    this.#directory.stop();
+    this.clock.stop();
     this.messenger.stop();
   }
 
@@ -167,7 +170,8 @@ export class Hub implements ProgramsApi {
         from.done(id, { code, message: `no messages get through to ${to}` });
       }
     };
-    if (kind === 'call' && from.callees.add(to)) {
+    if (kind === 'call') {
+      from.callees.add(to);
       this.#callers.getOrInsertComputed(to, () => new Set()).add(from);
     }
     this.#counts.sent += 1;
@@ -177,6 +181,7 @@ export class Hub implements ProgramsApi {
     this.messenger.send(peers, { message: isForProgram ? { ...message, to } : message, done });
   }
 
+  /** Notes that a program begins or ceases to handle a topic. */
   subscribe(attachment: Attachment, topic: string, isHandled: boolean): void {
     if (isHandled) this.#handlers.getOrInsertComputed(topic, () => new Set()).add(attachment);
     else remove(this.#handlers, topic, attachment);
@@ -193,6 +198,7 @@ export class Hub implements ProgramsApi {
     this.#directory.set(transport.self, entry);
   }
 
+  /** Removes a program's entry, unless a newer connection to this server has replaced it. */
   forget(attachment: Attachment): void {
     const { name } = attachment.entry;
     if (this.#attached.get(name) !== attachment) return;
@@ -209,6 +215,7 @@ export class Hub implements ProgramsApi {
     if (this.#moved !== null) this.clock.afterTurn(() => this.#moved?.());
   }
 
+  /** Tells all servers that a program has lost its last connection. */
   broke(name: string, hadBroadcasts: boolean): void {
     this.exchange.announce({ type: 'broke', name, hadBroadcasts });
     if (hadBroadcasts) this.#gap();
@@ -222,6 +229,7 @@ export class Hub implements ProgramsApi {
     this.#overflows.handlers += report.dropped;
   }
 
+  /** Counts the memory of messages that wait for a program (`in`), or to leave (`out`). */
   count(attachment: Attachment, way: 'in' | 'out', bytes: number): void {
     attachment.bytes[way] += bytes;
     this.#bytes[way] += bytes;
@@ -235,6 +243,7 @@ export class Hub implements ProgramsApi {
     return false;
   }
 
+  /** Called when the server's own program may have room again. */
   resume(): void {
     this.messenger.inbox.resume();
   }
@@ -259,7 +268,8 @@ export class Hub implements ProgramsApi {
     const through = (peers: readonly PeerId[], isForProgram = false) =>
       ({ ok: true, value: { peers, isForProgram } }) as const;
     if (!members.ok) return members;
-    if (id < barrierIdEnd) return refusal('BAD_REQUEST', `ids begin at ${barrierIdEnd}`);
+    if (id < barrierIdEnd && !isAnswer)
+      return refusal('BAD_REQUEST', `ids begin at ${barrierIdEnd}`);
     if (!this.hasRoom(from, 'out', isAnswer ? 2 : 1))
       return { ok: false, error: overloaded } as const;
     if (kind === 'broadcast') return through(this.exchange.interestedIn(topic));

@@ -4,7 +4,7 @@
  * and are lost when a link breaks. So a gap is waited for briefly, and then skipped.
  *
  * Invariant: the messages of a sender are delivered at most once, and in the order in which they
- * were sent. A skipped gap is reported in its place, and a message that comes after that is dropped.
+ * were sent. A skipped gap is reported in its place, and a message that comes later is dropped.
  */
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
@@ -105,7 +105,6 @@ export class Inbox {
   }
 
   stop(): void {
-    for (const { timer } of this.#sources.values()) timer?.cancel();
     this.#ready.drain();
   }
 

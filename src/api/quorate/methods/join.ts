@@ -2,7 +2,7 @@
  * The method Join: checks each step of a program, and passes it to the cluster's messages. It needs
  * no leader, so it goes by the last permissions that this server knows.
  *
- * Invariant: a program sends only to topics that it may write, and gets only those that it may read.
+ * Invariant: a program sends only to topics that it may write, and gets only those it may read.
  */
 
 import type { ErrorInfo } from '../../../base/errors.ts';
