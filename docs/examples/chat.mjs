@@ -1,12 +1,11 @@
 /**
- * A chat service that needs no database. Start this program on several machines of one network.
- * Each room has one owner, which numbers its lines. A broadcast brings them to all listeners, and
- * one of the programs reports how many there are.
+ * A chat service. Each room is an entity that numbers its lines, a broadcast brings them to the
+ * room's listeners, and one of the programs reports how many there are. With QUORATE_TARGETS, the
+ * programs join that cluster. Otherwise each has a server inside, and they need no database.
  *
  * Usage:  node chat.mjs [PORT] [PEERS]      Without multicast, PEERS is HOST:9080,HOST:9080,…
  * Listen: curl -N localhost:8080/lobby
  * Speak:  curl -d hello localhost:8080/lobby
- * Look:   npx quorate members -t localhost:9080
  */
 
 import { createServer as createWebServer } from 'node:http';
@@ -15,40 +14,47 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { connect, createServer } from 'quorate';
 
 const port = Number(process.argv[2] ?? 8080);
-const own = { listen: `0.0.0.0:${port + 1000}`, data: `data/chat-${port}` };
-const server = await createServer({ cluster: 'chat', ...own, peers: process.argv[3]?.split(',') });
+const own = { cluster: 'chat', listen: `0.0.0.0:${port + 1000}`, data: `data/chat-${port}` };
+const peers = process.argv[3]?.split(',');
+const server = process.env.QUORATE_TARGETS ? null : await createServer({ ...own, peers });
+await server?.ready();
+const app = await connect(server ? { server } : { join: true });
 
 // A broadcast: each program writes a line to its own listeners of that room.
 const listeners = new Map();
-server.handle('line', ({ room, line }) => {
+app.handle('line', ({ room, line }) => {
   for (const [response, heard] of listeners) if (heard === room) response.write(`${line}\n`);
 });
 
-await server.ready();
-const client = await connect({ server });
-const me = server.status().self.name;
-
-// One owner for each room. The handler could load a shard's rooms, and run until its signal aborts.
-const rooms = client.shards('rooms', { count: 64, value: me }, (_shard, _lock, _signal) => {});
-server.handle('say', async ({ room, words }) => {
-  const fence = rooms.ownerOf(room);
-  if (!fence?.isMine) throw new Error('the room has moved: try again');
-  // If this program has lost the room without knowing, the fence makes its write fail.
-  const line = `${await client.add(`lines/${room}`, 1, { fence })} ${words} (by ${me})`;
-  await server.broadcast('line', { room, line });
-  return line;
+// Each room lives in one of the programs, and each line gets its number exactly once.
+const rooms = app.entities('rooms', {
+  load: ({ storage }) => ({ lines: storage.get('lines') ?? 0 }),
+  methods: {
+    say(room, words, { storage }) {
+      storage.put('lines', ++room.lines);
+      return `${room.lines} ${words} (by ${app.name})`;
+    },
+  },
 });
 
 // A job that only one program of the fleet runs. If its program dies, another one takes over.
 const ending = new AbortController();
-const job = client.whileLeading('reporter', me, report, { signal: ending.signal });
+const job = app.whileLeading('reporter', app.name, report, { signal: ending.signal });
+app.handle('count', () => 1);
 async function report(_leadership, signal) {
   while (!signal.aborted) {
     await pause(5000, null, { signal });
-    const owners = new Set(rooms.owners().flatMap((owner) => owner?.value ?? []));
-    await server.broadcast('line', { room: 'news', line: `${me} counts ${owners.size} servers` });
+    const answers = await Promise.allSettled([...names].map((name) => app.call(name, 'count')));
+    const { length } = answers.filter(({ status }) => status === 'fulfilled');
+    await app.broadcast('line', { room: 'news', line: `${app.name} counts ${length} programs` });
   }
 }
+const names = new Set();
+void (async () => {
+  for await (const { type, member } of app.watchMembers()) {
+    names[type === 'fail' || type === 'leave' ? 'delete' : 'add'](member.name);
+  }
+})();
 
 const web = createWebServer(async (request, response) => {
   const room = request.url.slice(1);
@@ -58,17 +64,17 @@ const web = createWebServer(async (request, response) => {
     return response.writeHead(200, { 'content-type': 'text/plain' }).write(`you are in ${room}\n`);
   }
   try {
-    const words = await text(request);
-    const { value: owner } = await rooms.awaitOwner(room);
-    response.end(`${await server.call(owner, 'say', { room, words })}\n`);
+    const line = await rooms.get(room).say(await text(request));
+    await app.broadcast('line', { room, line });
+    response.end(`${line}\n`);
   } catch (error) {
     response.writeHead(503).end(`${error.message}\n`);
   }
-}).listen(port, () => console.log(`${me} serves http://localhost:${port}`));
+}).listen(port, () => console.log(`${app.name} serves http://localhost:${port}`));
 
 await new Promise((stop) => process.once('SIGINT', stop).once('SIGTERM', stop));
 web.close().closeAllConnections();
 ending.abort();
 await job;
-await client.close();
-await server.stop();
+await app.close();
+await server?.stop();

@@ -61,7 +61,7 @@ test(
     const listen = (room: string) => [1, 2, 3].map((host) => curl(lab, host, room));
     const [news, lobby] = [listen('news'), listen('lobby')];
     for (const one of [...news, ...lobby]) await one.says('you are in');
-    for (const one of news) await one.says('counts 3 servers');
+    for (const one of news) await one.says('counts 3 programs');
     const reporters = new Set(news.flatMap(({ out }) => out.match(/\S+(?= counts)/g) ?? []));
     assert.is(reporters.size, 1);
 
@@ -83,11 +83,33 @@ test(
     assert.is(third.number, 3);
     assert.is.not(third.owner, first.owner);
     for (const at of others) await lobby[at]?.says(third.line);
-    for (const at of others) await news[at]?.says('counts 2 servers');
+    for (const at of others) await news[at]?.says('counts 2 programs');
 
     const stopped = programs[others[0] as number] as Running;
     stopped.end('SIGTERM');
     assert.is(await within(60_000, 'the exit', stopped.ended), 0, stopped.out);
+  }),
+);
+
+test(
+  'the same programs join a cluster instead',
+  inLab(1, async (lab) => {
+    await lab.server(1).start();
+    const environment = {
+      ...plainEnvironment(lab.server(1).home),
+      QUORATE_TARGETS: lab.server(1).address,
+    };
+    const join = (port: string) =>
+      new Running(lab.network.command(1, [process.execPath, example, port]), '.', environment);
+    const programs = ['8080', '8081'].map(join);
+    await Promise.all(programs.map((one) => one.says('serves http')));
+    const [news, lobby] = [curl(lab, 1, 'news'), curl(lab, 1, 'lobby')];
+    await news.says('counts 2 programs');
+    const { line, number } = await say(lab, 1, 'lobby', 'hello');
+    assert.is(number, 1);
+    await lobby.says(line);
+    for (const one of programs) one.end('SIGTERM');
+    for (const one of programs) assert.is(await within(60_000, 'the exit', one.ended), 0, one.out);
   }),
 );
 

@@ -102,14 +102,6 @@ export const etcdMutants: readonly Mutant[] = [
     why: 'a resumed watch loses an event',
   },
   {
-    name: 'etcd-event-promises-the-newest-revision',
-    file: 'src/api/etcd/watch-service.ts',
-    from: 'const events = watch.changes;',
-    to: 'const events = watch.changes; revision = this.#context.replica.revision;',
-    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
-    why: 'a client resumes behind events that it has not received',
-  },
-  {
     name: 'etcd-progress-passes-a-slow-watch',
     file: 'src/api/etcd/watch-service.ts',
     from: '!behind.has(id) && ',

@@ -75,4 +75,28 @@ export const fleetMutants: readonly Mutant[] = [
     killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'in a world with faults' },
     why: 'a program keeps the old tags of a member for ever',
   },
+  {
+    name: 'copy-of-a-message-handled',
+    file: 'src/client/fleet/program.ts',
+    from: 'if (!this.#isNew(name, id)) return;',
+    to: '',
+    killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'a rolling restart' },
+    why: 'a program that moves to another server handles a message twice',
+  },
+  {
+    name: 'hole-in-a-stream-not-reported',
+    file: 'src/cluster/messages/inbox.ts',
+    from: "this.#ready.push([source, 'gap']);",
+    to: '',
+    killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'under faults' },
+    why: 'a broadcast is lost with a link, and its receiver keeps a stale cache',
+  },
+  {
+    name: 'programs-of-a-lost-server-stay',
+    file: 'src/cluster/messages/exchange.ts',
+    from: "if (is?.health !== 'unknown') directory.serverLost(peer);",
+    to: '',
+    killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'dies with its server' },
+    why: 'a program that has died with its server is listed as alive for ever',
+  },
 ];

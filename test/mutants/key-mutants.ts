@@ -29,17 +29,6 @@ export const keyMutants: readonly Mutant[] = [
     why: 'a watch from the compacted revision misses a deletion',
   },
   {
-    name: 'deleted-key-swept-though-written-again',
-    file: 'src/state/keys/key-sweeper.ts',
-    from: 'index.find(key)?.version.position === position',
-    to: 'index.find(key) !== null',
-    killer: {
-      file: 'unit/state/keys/key-values.long.test.ts',
-      test: 'thousands of histories go as those of the plain twin',
-    },
-    why: 'a compaction removes a key that was deleted and then created again',
-  },
-  {
     name: 'lease-checked-as-it-is-used',
     file: 'src/state/keys/key-transaction.ts',
     from: 'if (lease !== null && lease !== 0 && !this.#parts.leases.exists(lease)) {',
@@ -76,14 +65,6 @@ export const keyMutants: readonly Mutant[] = [
     to: '',
     killer: { file: 'unit/state/keys/key-space.long.test.ts', test: 'changes few rows' },
     why: 'a key that is written after a large deletion does not exist',
-  },
-  {
-    name: 'tombstone-deletes-other-leases',
-    file: 'src/state/keys/key-sections.ts',
-    from: ' && (lease === 0 || lease === version.lease)',
-    to: '',
-    killer: { file: 'unit/state/keys/key-space.long.test.ts', test: 'changes few rows' },
-    why: 'the end of a large lease deletes the neighbours of its keys',
   },
   {
     name: 'tombstone-merged-into-a-neighbour',

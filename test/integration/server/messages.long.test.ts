@@ -134,6 +134,26 @@ test('a loop that sends for ever leaves turns to its server, also if each send f
   }
 });
 
+test('a stop finishes the calls that have begun, refuses new ones, and sends all', async () => {
+  const d = await fleet.start('d', { ...small, role: 'replica' });
+  await untilAllMet([a, d], 4);
+  const [began, end] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
+  let [count, gaps] = [0, 0];
+  a.handle('last words', () => ++count);
+  const stopListening = a.onGap(() => ++gaps);
+  d.handle('slow', () => began.resolve() ?? end.promise);
+  const open = a.call('d', 'slow');
+  await began.promise;
+  const stopped = d.stop();
+  assert.is((await errorOf(a.call('d', 'slow'))).code, 'STOPPING');
+  for (let n = 0; n < 500; n++) void d.broadcast('last words', Buffer.alloc(5000));
+  end.resolve('done');
+  assert.is(await open, 'done');
+  await stopped;
+  stopListening();
+  assert.equal([count, gaps], [500, 0]);
+});
+
 test('a stop ends the calls to a member, and it is heard at once after its restart', async () => {
   const began = new Promise((resolve) => c.handle('last', () => resolve(null) ?? never()));
   const open = errorOf(a.call('c', 'last', 1, { timeoutMillis: 60_000 }));

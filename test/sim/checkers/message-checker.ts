@@ -1,7 +1,7 @@
 /**
  * A program that joins, sends numbers and notes what it gets, and the promises of messages: each
- * comes at most once and in order, every lost broadcast is reported to its receiver in time, and the
- * lists of members end equal to the truth.
+ * comes at most once and in order, every lost broadcast is reported to its receiver in time, and
+ * the lists of members end equal to the truth.
  */
 
 import type { QuorateError } from '../../../src/base/errors.ts';

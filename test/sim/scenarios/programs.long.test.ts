@@ -147,6 +147,13 @@ scenario('a killed server is no failure of its programs, and a killed program is
   assert.equal(failures(), Array(4).fill(`fail ${victim.name}`));
 });
 
+scenario('a program that dies with its server fails too', 1, (stage) => {
+  const { cluster, all } = stage;
+  for (const one of all) one.kill(true);
+  for (const host of cluster.hosts.slice(1)) host.kill(true);
+  stage.add();
+});
+
 scenario('without a majority, programs join and talk', 1, (stage) => {
   for (const host of stage.cluster.hosts.slice(1)) host.kill(false);
   stage.add();
