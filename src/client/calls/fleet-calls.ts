@@ -40,6 +40,8 @@ export class FleetCalls {
    * Hosts and calls entities, such as carts or documents. Each lives in one of the programs that
    * make this call with the same name, and runs its methods one at a time. What a call writes to
    * the entity's storage takes effect exactly once, also through crashes and deploys.
+   * @typeParam State what `load` returns
+   * @typeParam Methods the type of `methods`
    * @param name 1 to 200 bytes, without `//` and without `/` at the end
    * @param options how to `load` an entity, and its `methods`. Without options, the program only
    *   calls. `entities<State, typeof methods>(name)` then gives it the types

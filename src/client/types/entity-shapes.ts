@@ -13,6 +13,7 @@ export interface EntityStorage {
   list<Value = unknown>(prefix?: string): Map<string, Value>;
   /** @param key one line of 1 to 255 bytes. @throws TOO_LARGE beyond the limits of a storage. */
   put(key: string, value: unknown): void;
+  /** Deletes a value, if there is one. */
   delete(key: string): void;
   /** Deletes all values, but not the alarm. The next call loads the entity anew. */
   deleteAll(): void;
