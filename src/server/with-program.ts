@@ -56,7 +56,7 @@ export function withProgram(inner: InnerServer, config: ServerConfig, log: Log) 
     program,
     name: program.name,
     watchMembers: (options) => program.watchMembers(options),
-    handle: program.handle.bind(program),
+    handle: (topic, handler) => program.handle(topic, handler),
     onGap: program.onGap.bind(program),
     broadcast: program.broadcast.bind(program),
     call: program.call.bind(program),

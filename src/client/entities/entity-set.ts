@@ -46,7 +46,8 @@ export class EntitySet implements Entities<EntityMethods> {
       const results = new ResultLeases(names, definition.resultBytesMax, deps);
       const shared = { ...deps, names, definition, results, report };
       this.#host = new Host(shared, (id) => this.#shards.shardOf(id));
-      stopHandling = program.handle(names.topic, this.#host.receive);
+      // A host that nobody can call must not keep its shards.
+      stopHandling = program.handle(names.topic, this.#host.receive, fail);
     }
     const options = takes.shards.options({
       count: shardCount,

@@ -35,8 +35,12 @@ export function bytesOf({ topic, data }: ProgramMessage): number {
   return 256 + topic.length + data.length;
 }
 
+/** Gets the error for which a topic gets no messages. */
+export type Refused = (error: QuorateError) => void;
+
 interface Topic {
   readonly handler: MessageHandler<never>;
+  readonly refused: Refused | undefined;
   /** The memory of the messages whose handlers have not returned. */
   bytes: number;
 }
@@ -65,6 +69,10 @@ export class Handlers {
     return this.#topics.size > 0;
   }
 
+  refusedOf(name: string): Refused | undefined {
+    return this.#topics.get(name)?.refused;
+  }
+
   /** The figures for the server's metrics. The counts begin anew. */
   report() {
     const counts = this.#counts;
@@ -87,11 +95,11 @@ export class Handlers {
   }
 
   /** @returns a function that removes the handler, and tells whether it was still there */
-  add(name: string, handler: MessageHandler<never>): () => boolean {
+  add(name: string, handler: MessageHandler<never>, refused?: Refused): () => boolean {
     if (this.#topics.has(name)) {
       throw new QuorateError('CONFLICT', `the topic "${name}" has a handler: remove that first`);
     }
-    const topic = { handler, bytes: 0 };
+    const topic = { handler, refused, bytes: 0 };
     this.#topics.set(name, topic);
     return () => {
       if (this.#topics.get(name) !== topic) return false;

@@ -19,6 +19,7 @@ import {
   QuorateError,
 } from '../../base/errors.ts';
 import { messageBytesMax, topicBytesMax } from '../../base/limits.ts';
+import { errorOf } from '../../proto/client/api.ts';
 import { type MemberChanges, ToldMembers } from '../../proto/client/member-events.ts';
 import { changedTags, type Tags } from '../../proto/client/tags.ts';
 import type { ProgramMessage } from '../../proto/generated/quorate/v1/quorate.ts';
@@ -32,7 +33,7 @@ import { AbortWatch } from '../support/abort.ts';
 import { encodeValue } from '../support/structured.ts';
 import type { Fleet, MemberCallOptions, MessageHandler } from '../types/fleet-shapes.ts';
 import type { WatchMembersOptions } from '../types/member-shapes.ts';
-import { type Failure, Handlers } from './handlers.ts';
+import { type Failure, Handlers, type Refused } from './handlers.ts';
 import type { LineEvent, Step } from './line.ts';
 import { Lines, type LinesOwner } from './lines.ts';
 import { overloadMillis, Sends } from './sends.ts';
@@ -168,10 +169,11 @@ export class Program implements Fleet {
     this.#tell({ $case: 'tags', value: { tags } });
   }
 
-  handle<Data>(given: string, handler: MessageHandler<Data>): () => void {
+  /** @param refused gets the error if a server gives this program no messages of the topic */
+  handle<Data>(given: string, handler: MessageHandler<Data>, refused?: Refused): () => void {
     const topic = topicOf(given);
     const checked = take(callback<MessageHandler<never>>(), handler, 'handler');
-    const remove = this.#handlers.add(topic, checked);
+    const remove = this.#handlers.add(topic, checked, refused);
     const tell = (isHandled: boolean) =>
       this.#tell({ $case: 'topics', value: { topics: [topic], isHandled } });
     tell(true);
@@ -295,8 +297,10 @@ export class Program implements Fleet {
     else if (event.$case === 'broke')
       this.#sends.disconnect(event.value, 'it failed, or lost its server');
     else if (event.$case === 'refused') {
-      const { code, message } = event.value;
-      this.#report('a handler gets no messages', new QuorateError(code as ErrorCode, message));
+      const { topic, error } = event.value;
+      const report: Refused = (error) => this.#report('a handler gets no messages', error);
+      if (error !== null)
+        (this.#handlers.refusedOf(topic) ?? report)(QuorateError.from(errorOf(error)));
     } else if (event.$case === 'members') {
       for (const one of [this.#members, ...this.#watches])
         one?.update(event.value as MemberChanges);

@@ -73,4 +73,17 @@ test('a client without a login cannot join, and one that has not joined only sen
     assert.equal(names, [member.name]);
   }));
 
+test('a host of entities that may not read their topic fails, and keeps no shard', () =>
+  withStage({}, async (stage) => {
+    const all = (on: 'keys' | 'shards') => rangeOfNames({ on, name: text('e'), isPrefix: true });
+    await stage.addUser(
+      'ann',
+      [all('keys'), all('shards')].map((range) => ({ access: 'readWrite', ...range })),
+    );
+    await using ann = await join(stage, 'ann');
+    const carts = ann.entities('carts', { load: () => ({}), methods: {}, onError: () => {} });
+    await eventually('the end of the host', () => carts.signal.aborted);
+    assert.match(carts.signal.reason.message, 'topics');
+  }));
+
 test.run();

@@ -61,6 +61,7 @@ test('data arrives as it was when it was sent, or is refused', async () => {
   for (const { code } of await Promise.all(wrong.map(errorOf))) assert.is(code, 'BAD_REQUEST');
   assert.throws(() => b.handle('echo', () => {}), /has a handler/);
   assert.throws(() => b.handle('other', 5 as never), /handler must be a function/);
+  assert.throws(() => b.onGap(5 as never), /listener must be a function/);
 });
 
 test('the broadcasts and calls of a sender begin in its order, small or large', async () => {

@@ -3,6 +3,9 @@
  * received in parts, verified in one walk, and becomes the other store.
  */
 
+// The soak damages fifty times as many files, which takes over three minutes.
+// time limit: 600 s
+
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

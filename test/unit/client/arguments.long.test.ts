@@ -59,8 +59,11 @@ function errorOf(call: Call, given: readonly unknown[]): unknown {
 
 test('every method of a client is described, its arguments in their order', () => {
   const internal = ['copyLease', 'skipRevisions', 'auth', 'changeAuth', 'consoleLink'];
-  const others = ['address', 'clusterId', 'close', 'readLog', ...internal];
-  const methods = Object.keys(world().cluster.client()).filter((name) => !others.includes(name));
+  // An embedded server shares these methods, and messages.long.test.ts gives them wrong arguments.
+  const messages = ['handle', 'onGap', 'broadcast', 'call', 'flush', 'setTags'];
+  const others = ['address', 'clusterId', 'name', 'close', 'readLog', ...internal, ...messages];
+  const client = world().cluster.client();
+  const methods = Object.keys(client).filter((name) => !others.includes(name));
   assert.equal(Object.keys(takes).sort(), methods.sort());
   const classes = [
     StreamCalls,
@@ -74,7 +77,7 @@ test('every method of a client is described, its arguments in their order', () =
   ];
   for (const [name, call] of [...calls, ['proclaim', leadershipTakes.proclaim] as const]) {
     const owner =
-      [...classes, Leadership].find(({ prototype }) => name in prototype)?.prototype ?? {};
+      [...classes, Leadership].find(({ prototype }) => name in prototype)?.prototype ?? client;
     const [, words = ''] = /\(([^)]*)\)/.exec(String(Reflect.get(owner, name))) ?? [];
     const written = words
       .replace(/,\s*$/, '')

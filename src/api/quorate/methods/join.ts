@@ -170,13 +170,16 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     const bytes = (isHandled ? 1 : -1) * (topicBytes + 2 * topic.length);
     if (this.#memory?.resize(this.#memory.bytes + bytes) === false) {
       const message = `the server has no memory for more than ${program.topics.size} of its topics`;
-      return this.#send({ $case: 'refused', value: { code: 'OVERLOADED', message } });
+      return this.#send({
+        $case: 'refused',
+        value: { topic, error: { code: 'OVERLOADED', message } },
+      });
     }
     program.setTopic(topic, isHandled);
     const denial = isHandled ? this.#denial(toRead, topic) : null;
     if (denial === null) return;
-    const value = this.#backend.authorizer.reject(this.principal, 'Handle', denial);
-    this.#send({ $case: 'refused', value });
+    const error = this.#backend.authorizer.reject(this.principal, 'Handle', denial);
+    this.#send({ $case: 'refused', value: { topic, error } });
   }
 
   #pong(): void {
