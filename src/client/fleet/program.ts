@@ -102,6 +102,8 @@ export class Program implements Fleet {
   #lastIds = [new Map<string, number>(), new Map<string, number>()] as const;
   /** When each kind of error was last reported, monotonic milliseconds. */
   readonly #reportedAt = new Map<string, number>();
+  /** The messages that have come while the program joins; null: it does not. */
+  #early: ProgramMessage[] | null = null;
   #closing: Promise<void> | null = null;
   #isEnded = false;
 
@@ -126,10 +128,17 @@ export class Program implements Fleet {
     if (!this.#isEnded) this.#lines.start();
   }
 
-  /** Connects, and from then on keeps the process alive. Resolves when the servers know of it. */
+  /** Connects, and from then on keeps the process alive. Resolves when the servers know of it.
+   * Others see it sooner, so their calls wait one turn longer, in which it can set its handlers. */
   async join(signal?: AbortSignal): Promise<void> {
+    const early: ProgramMessage[] = [];
+    this.#early = early;
     this.#deps.hold(true);
     await this.ready(signal);
+    this.#clock.afterTurn(() => {
+      this.#early = null;
+      for (const message of early) this.#handle(message);
+    });
   }
 
   /** Like `flush`, but a server that is late is no error. It gets the topics later, and the program
@@ -316,6 +325,7 @@ export class Program implements Fleet {
   #handle(message: ProgramMessage): void {
     const { kind, id, name, topic } = message;
     if (kind === 'reply' || kind === 'failure') return this.#sends.answered(message);
+    if (this.#early !== null) return void this.#early.push(message);
     if (!this.#isNew(name, id)) return;
     if (kind === 'broadcast') {
       const failed = ({ code, message }: Failure): void => {
