@@ -1,10 +1,15 @@
 /**
- * Starts and calls a program with an embedded server (member-main.mjs), and reads its journal.
+ * Runs and calls a program that embeds a server or joins (member-main.mjs), and reads its journal.
  */
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { ClusterStatus, MemberEvent, ServerOptions } from '../../../src/index.ts';
+import type {
+  ClusterStatus,
+  ConnectOptions,
+  MemberEvent,
+  ServerOptions,
+} from '../../../src/index.ts';
 import { CalledProcess } from '../process/called-process.ts';
 
 const program = fileURLToPath(new URL('member-main.mjs', import.meta.url));
@@ -17,6 +22,13 @@ type Call<Ask, Give> = { readonly ask: Ask; readonly give: Give };
 /** What member-main.mjs answers. */
 export interface MemberCalls {
   start: Call<{ options: ServerOptions; journal: string }, void>;
+  /** Gives the program's name. */
+  join: Call<{ options: ConnectOptions; journal: string }, string>;
+  /** The server of each program that runs, as of its last event. */
+  homes: Call<null, Record<string, string>>;
+  /** Gives the answers of all programs, which are their names. */
+  callAll: Call<null, string[]>;
+  leave: Call<null, void>;
   status: Call<null, ClusterStatus>;
   /** The last event of each member. */
   members: Call<null, Record<string, MemberEvent['type']>>;
@@ -37,8 +49,8 @@ export interface MemberCalls {
   stop: Call<null, void>;
 }
 
-/** A line of a journal: an event of a member, a shard that is taken (with a token) or given up, or
- * the death of the program. */
+/** A line of a journal: an event of a member, a shard that is taken (with a token) or given up, a
+ * call that has failed, or the death of the program. */
 export interface Entry {
   readonly at: number;
   readonly type?: MemberEvent['type'];
@@ -46,6 +58,10 @@ export interface Entry {
   readonly set?: string;
   readonly shard?: number;
   readonly token?: number;
+  /** Of a call, which began at `at`. */
+  readonly endedAt?: number;
+  readonly callee?: string;
+  readonly code?: string;
   readonly died?: true;
 }
 
@@ -105,8 +121,7 @@ export class FleetMember {
   }
 
   entries(): readonly Entry[] {
-    const lines = readFileSync(this.#journal, 'utf8').split('\n').slice(0, -1);
-    return lines.map((line) => JSON.parse(line));
+    return entriesOf(this.#journal);
   }
 
   tenures(set: string): readonly Tenure[] {
@@ -125,6 +140,47 @@ export class FleetMember {
     }
     return all;
   }
+}
+
+/** A program that joins. It calls the other programs until it leaves. */
+export class JoinedProgram {
+  /** Empty until it has joined. */
+  name = '';
+  /** When it was told to leave. */
+  leavesAt = Number.POSITIVE_INFINITY;
+  readonly #journal: string;
+  readonly #process: CalledProcess<MemberCalls>;
+
+  /** @param prefix the words that run a command in its host */
+  constructor(journal: string, prefix: readonly string[] = []) {
+    this.#journal = journal;
+    this.#process = new CalledProcess([...prefix, process.execPath, program]);
+  }
+
+  call: CalledProcess<MemberCalls>['call'] = (call, ask) => this.#process.call(call, ask);
+
+  async join(options: ConnectOptions): Promise<void> {
+    this.name = await this.call('join', { options, journal: this.#journal });
+  }
+
+  async leave(): Promise<void> {
+    this.leavesAt = now();
+    await this.call('leave', null);
+    await this.kill();
+  }
+
+  kill(): Promise<void> {
+    return this.#process.kill();
+  }
+
+  entries(): readonly Entry[] {
+    return entriesOf(this.#journal);
+  }
+}
+
+function entriesOf(journal: string): readonly Entry[] {
+  const lines = readFileSync(journal, 'utf8').split('\n').slice(0, -1);
+  return lines.map((line) => JSON.parse(line));
 }
 
 /** Each change of a shard's owner, as the tenures before and after it. */

@@ -1,7 +1,7 @@
 /**
- * A program with an embedded server, as users write one, for the lab and the benchmark. It answers
- * the calls of fleet-member.ts. All times are milliseconds of the machine's monotonic clock, which
- * its processes share.
+ * A program that embeds a server or joins, as users write one, for the lab and the benchmark. It
+ * answers the calls of fleet-member.ts. All times are milliseconds of the machine's monotonic clock,
+ * which its processes share.
  */
 
 import { appendFileSync } from 'node:fs';
@@ -19,6 +19,10 @@ const arrivals = [];
 const floods = new Map();
 const flooded = { received: 0, disordered: 0 };
 
+/** The programs that run, each with the server that its last event named. */
+const homes = new Map();
+const calling = { open: new Set(), isOver: false };
+
 const calls = {
   async start({ options, journal: path }) {
     journal = path;
@@ -32,10 +36,32 @@ const calls = {
       if (number <= (floods.get(from) ?? 0)) flooded.disordered += 1;
       floods.set(from, number);
     });
-    void followMembers();
+    void followMembers(server);
     await server.ready();
     client = await connect({ server });
   },
+  /** Joins, and from then on calls each program as soon as it shows up, and then all in turn. */
+  async join({ options, journal: path }) {
+    journal = path;
+    client = await connect(options);
+    // The handler takes a while, so that a stop finds some that run.
+    client.handle('name', () => pause(10, client.name));
+    void followMembers(client, callProgram);
+    void keepCalling();
+    return client.name;
+  },
+  homes: () => Object.fromEntries(homes),
+  /** Calls each program once, and returns those that have answered. */
+  async callAll() {
+    const answers = await Array.fromAsync([...homes.keys()], callProgram);
+    return answers.filter((name) => name !== null);
+  },
+  async leave() {
+    calling.isOver = true;
+    await Promise.all(calling.open);
+    await client.close();
+  },
+
   status: () => server.status(),
   members: () => Object.fromEntries(members),
   call: ({ name }) => server.call(name, 'name'),
@@ -116,11 +142,38 @@ const owned = {
   },
 };
 
-async function followMembers() {
-  for await (const { type, member } of server.watchMembers()) {
+async function followMembers(fleet, onProgram) {
+  for await (const { type, member } of fleet.watchMembers()) {
     members.set(member.name, type);
     note({ type, member: member.name });
+    if (member.kind !== 'program') continue;
+    if (member.health === 'alive') homes.set(member.name, member.server);
+    else homes.delete(member.name);
+    if (type === 'join') onProgram?.(member.name);
   }
+}
+
+/** Calls the programs in turn. All together make about 100 calls a second, however many they are.
+ * Now and then the program reads data too, which it may get from another server. */
+async function keepCalling() {
+  for (let turn = 0; !calling.isOver; turn++) {
+    const names = [...homes.keys()];
+    if (names.length > 0) void callProgram(names[turn % names.length]);
+    if (turn % 8 === 0) client.get('key', { consistency: 'stale' }).catch(() => {});
+    await pause(10 * Math.max(names.length, 3));
+  }
+}
+
+/** Calls a program. A failure is noted with the time at which the call began, and gives null. */
+async function callProgram(callee) {
+  if (calling.isOver) return null;
+  const at = now();
+  const ended = client.call(callee, 'name').catch(({ code, message }) => {
+    note({ at, endedAt: now(), callee, code, message });
+    return null;
+  });
+  calling.open.add(ended);
+  return ended.finally(() => calling.open.delete(ended));
 }
 
 process.on('message', async ({ id, call, ask }) => {
