@@ -270,8 +270,9 @@ bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join,reactio
 	@exec node test/bench/bench.ts
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.
+# Debian puts nats-server into /usr/sbin.
 bench-%: test/bench/%.ts build test-packages bench-packages
-	@PATH="$$PATH:$(TOOLS)/bin" exec node $<
+	@PATH="$$PATH:$(TOOLS)/bin:/usr/sbin" exec node $<
 
 deb: build
 	@docs/deploy/debian/build.sh

@@ -21,7 +21,7 @@ Usage: bin/install-tools.sh GROUP ...
     shells       bash, zsh and fish, for completion
     system       openssl, curl, script, unshare, lsof, perl, python3, systemd-analyze, libfaketime and dpkg-dev
   outside      etcd's client for Go and kazoo, for `make lab SCENARIO=outside`
-  bench        etcd with its benchmark, ZooKeeper, Serf, Redis, gnuplot and Kubernetes' API server
+  bench        etcd with its benchmark, ZooKeeper, Serf, Redis, NATS, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
   podman       Podman, Compose and Node.js, for test/containers without Docker; needs micromamba
   kubelet      Kubernetes, containerd, CoreDNS and Helm, for test/containers; needs micromamba
@@ -233,7 +233,7 @@ install_groups() {
       ;;
     bench)
       install_groups etcd zookeeper lab
-      packages zookeeper gnuplot-nox serf redis-server
+      packages zookeeper gnuplot-nox serf redis-server nats-server
       once "$cache/clients" unpack_etcd_clients
       once "$cache/etcd-benchmark" build_etcd_benchmark
       install_etcd_programs

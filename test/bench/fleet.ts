@@ -1,62 +1,38 @@
 /**
- * `make bench-fleet`: programs with embedded servers, beside Debian's `serf` and `redis-server`.
- * All have their defaults, and run on loopback; only Quorate encrypts. Each figure is the median of
- * ROUNDS (3), in which the systems take turns.
+ * `make bench-fleet`: programs that join or embed a server, beside Debian's `serf`, `redis-server`
+ * and `nats-server`. All have their defaults, and run on loopback; only Quorate encrypts. Each
+ * figure is the median of ROUNDS (3), in which the systems take turns.
  *
- * ONLY chooses among deaths, broadcasts, shards and machine, and MEMBERS among 5 and 12.
+ * For embedded servers, ONLY chooses among deaths, broadcasts, shards and machine, and MEMBERS
+ * among 5 and 12. ONLY also takes messages, start, embedded and scale (fleet-programs.ts).
+ * BASELINE names another built checkout for `embedded`.
  */
 
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { play, type Scene } from '../demo/scene.ts';
-import {
-  areBalanced,
-  FleetMember,
-  handovers,
-  type MemberCalls,
-  now,
-} from '../support/fleet/fleet-member.ts';
-import { CalledProcess } from '../support/process/called-process.ts';
+import { areBalanced, FleetMember, handovers, now } from '../support/fleet/fleet-member.ts';
 import { eventually } from '../support/process/eventually.ts';
 import { freePort } from '../support/process/free-port.ts';
+import { programParts } from './fleet-programs.ts';
+import { broadcast, comparer, median, startBroker, Talker } from './fleet-rounds.ts';
 import { describeMachine, machineLines } from './machine.ts';
 import { SerfCluster } from './peers/serf-cluster.ts';
 import { Settings } from './settings.ts';
 
 const settings = new Settings(process.env);
-const parts = settings.some('ONLY', ['deaths', 'broadcasts', 'shards', 'machine']);
+const memberParts = ['deaths', 'broadcasts', 'shards', 'machine'];
+const parts = settings.some('ONLY', [...memberParts, ...Object.keys(programParts)]);
 const sizes = settings.some('MEMBERS', ['5', '12']).map(Number);
 const rounds = settings.whole('ROUNDS', 3);
 settings.endIfFaulty('bench-fleet');
+const compare = comparer(rounds);
 
-type Caller = Pick<CalledProcess<MemberCalls>, 'call'>;
 type Members = readonly [FleetMember, ...FleetMember[]];
-type Measures = Readonly<Record<string, () => Promise<number | null>>>;
-
-const median = (all: readonly number[]): number =>
-  [...all].sort((a, b) => a - b)[all.length >> 1] as number;
-
-/** Runs the measures in turn, and prints their medians with all results. */
-async function compare(title: string, measures: Measures): Promise<void> {
-  const results = Object.keys(measures).map((): (number | null)[] => []);
-  for (let round = 0; round < rounds; round++) {
-    for (const [at, measure] of Object.values(measures).entries())
-      results[at]?.push(await measure());
-  }
-  console.log(title);
-  for (const [at, name] of Object.keys(measures).entries()) {
-    const all = results[at] as number[];
-    const shown = (value: number): string => value.toFixed(value < 100 ? 2 : 0);
-    const figures = () => `${shown(median(all)).padStart(8)}  (${all.map(shown).join(', ')})`;
-    console.log(`  ${name.padEnd(40)}${results[at]?.includes(null) ? ' refused' : figures()}`);
-  }
-}
-
 async function startFleet(count: number, directory: string, started: FleetMember[]) {
   const ports = await Promise.all(Array.from({ length: count }, freePort));
   const peers = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
@@ -95,30 +71,10 @@ async function death(members: Members): Promise<number> {
   return last - killedAt;
 }
 
-/** The median time from sending a message until the last member has it. */
-async function broadcast(all: readonly Caller[], bytes: number, count = 200): Promise<number> {
-  const everyMillis = bytes > 10_000 ? 25 : 5;
-  const sent = await (all[0] as Caller).call('send', { count, bytes, everyMillis });
-  await pause(500);
-  const arrivals = await Promise.all(all.map((one) => one.call('arrivals', null)));
-  const times = sent.map(
-    (at, id) => Math.max(...arrivals.map((one) => one[id] ?? Number.NaN)) - at,
-  );
-  if (times.some(Number.isNaN)) throw new Error('a message was lost');
-  return median(times);
-}
-
 async function compareBroadcasts(members: Members, serf: SerfCluster, scene: Scene): Promise<void> {
-  const port = String(await freePort());
-  const words = ['--port', port, '--bind', '127.0.0.1', '--save', ''];
-  const redis = spawn('redis-server', words, { stdio: 'ignore' });
-  scene.atEnd(async () => void redis.kill());
-  await pause(500);
-  const program = fileURLToPath(new URL('peers/redis-member.mjs', import.meta.url));
-  const clients = members.map(
-    () => new CalledProcess<MemberCalls>([process.execPath, program, port]),
-  );
-  await Promise.all(clients.map((one) => one.call('arrivals', null)));
+  const redis = await startBroker('redis', scene);
+  const programs = members.map(() => new Talker());
+  const clients = await Promise.all(programs.map((one) => one.open(redis.way)));
   for (const all of [members, clients]) await broadcast(all, 100, 2000);
   for (const bytes of [100, 100_000]) {
     await compare(`a broadcast of ${bytes} bytes, until all have it, ms`, {
@@ -131,8 +87,8 @@ async function compareBroadcasts(members: Members, serf: SerfCluster, scene: Sce
       },
     });
   }
-  for (const client of clients) client.end();
-  redis.kill();
+  for (const program of programs) program.end();
+  redis.stop();
 }
 
 /** Lets one member go and come back, while all share a new set of shards.
@@ -196,10 +152,15 @@ async function compareMachines(members: Members): Promise<void> {
 }
 
 await play(3_600_000, async (scene) => {
-  const versions = [execFileSync('serf', ['version']), execFileSync('redis-server', ['--version'])];
+  const versions = ['serf', 'redis-server', 'nats-server'].map((one) =>
+    execFileSync(one, ['--version']),
+  );
   const firstLines = versions.map((text) => String(text).split(/\n| sha/)[0]);
   console.log([...machineLines(describeMachine()), ...firstLines].join('\n'));
-  for (const count of sizes) {
+  for (const [name, part] of Object.entries(programParts)) {
+    if (parts.includes(name)) await part(scene, rounds);
+  }
+  for (const count of parts.some((one) => memberParts.includes(one)) ? sizes : []) {
     console.log(`\n${count} members`);
     const directory = mkdtempSync(join(tmpdir(), 'quorate-fleet-'));
     const [members, serf] = [[] as unknown as [FleetMember], new SerfCluster()];

@@ -32,6 +32,10 @@ export class CalledProcess<Calls extends Record<keyof Calls, { ask: unknown; giv
     this.#child.once('exit', (code, signal) => this.#over(String(code ?? signal)));
   }
 
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
   /** @throws Error with the child's error message, or after the timeout. */
   call<Call extends keyof Calls & string>(
     call: Call,
