@@ -115,8 +115,10 @@ export class SelfReport {
     const { isLeading, hasLearners } = replica.membership;
     this.#sampleRoundTrip(majorityMillis, isLeading);
     const ids = replica.membership.standbys().slice(0, standbysMax);
+    // A leader's first term may not be on disk yet, and a record with term 0 cannot be encoded.
+    const term = replica.durableTerm;
     gossip.updateRecord({
-      standbys: isLeading && hasLearners ? { term: replica.durableTerm, ids } : null,
+      standbys: isLeading && hasLearners && term > 0 ? { term, ids } : null,
       stoppage: isLeading ? replica.stoppage : undefined,
       unhealthy: replica.membership.unhealthy(),
       writeMillis: this.#writeMillis,
