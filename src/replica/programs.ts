@@ -5,7 +5,7 @@
 import type { ErrorInfo } from '../base/errors.ts';
 import type { MemberChanges } from '../proto/client/member-events.ts';
 import type { Tags } from '../proto/client/tags.ts';
-import type { JoinResponse } from '../proto/generated/quorate/v1/quorate.ts';
+import type { JoinRequest_Broke, JoinResponse } from '../proto/generated/quorate/v1/quorate.ts';
 import type { Writable } from '../proto/protobuf.ts';
 import type { Message } from '../transport/messages/envelope-codec.ts';
 import type { ProgramEntry } from '../transport/messages/program-notices.ts';
@@ -45,7 +45,6 @@ export interface ProgramReport {
 
 /** One connection of a program. `JoinRequest` in quorate.proto explains the methods. */
 export interface AttachedProgram {
-  readonly topics: ReadonlySet<string>;
   /** Notes that the program does not hang. */
   heard(report?: ProgramReport): void;
   setTopic(topic: string, isHandled: boolean): void;
@@ -53,7 +52,9 @@ export interface AttachedProgram {
   send(message: Omit<Message, 'sender' | 'to'>, to: string): void;
   flush(id: number): void;
   end(id: number, isLeaving: boolean): void;
-  broke(hadBroadcasts: boolean): void;
+  broke(lost: JoinRequest_Broke): void;
+  /** Tells the program that it may have missed broadcasts. */
+  gap(): void;
   drained(): void;
   /** Called when the connection has ended. */
   closed(): void;

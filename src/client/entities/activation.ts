@@ -63,6 +63,7 @@ interface Job {
   answer: (outcome: Outcome) => void;
   /** Whether its method has begun, so that it cannot be refused any more. */
   hasBegun?: true;
+  timer?: Timer;
 }
 
 /** What a turn runs, and for which call. */
@@ -158,6 +159,7 @@ export class Activation {
     this.#jobs.set(key, job);
     const isWanted = () => this.#jobs.get(key) === job && this.#mayBegin(job.request);
     let outcome: Outcome;
+    if (this.#queued > 0) this.#dropWhenLate(key, job);
     this.#home.working(1);
     try {
       const end = await this.#inLine(() => this.#execute(job, isWanted));
@@ -167,9 +169,23 @@ export class Activation {
     } catch (error) {
       outcome = this.#outcomeOf(error, job.request);
     }
+    job.timer?.cancel();
     if (this.#jobs.get(key) === job) this.#jobs.delete(key);
     job.answer(outcome);
     this.#home.working(-1);
+  }
+
+  /** Ends a waiting call once it may no longer begin. Behind a method that hangs, such calls would
+   * fill the memory for the messages of all entities. */
+  #dropWhenLate(key: string, job: Job): void {
+    const { clock } = this.#deps.core;
+    job.timer = clock.after(job.request.notAfter - clock.monotonicMillis() + 1, () => {
+      if (job.hasBegun || this.#jobs.get(key) !== job) return;
+      if (clock.monotonicMillis() <= job.request.notAfter) return this.#dropWhenLate(key, job);
+      this.#jobs.delete(key);
+      job.request = { ...job.request, argument: new Uint8Array() };
+      job.answer(notHere);
+    });
   }
 
   /** A moving shard still serves the calls that a moving shard waits for. Otherwise an entity that
@@ -185,7 +201,10 @@ export class Activation {
     const { definition, names, results } = this.#deps;
     const confirmed = (outcome: Outcome) => ({ outcome, isConfirmed: true });
     if (!isWanted()) return confirmed(notHere);
-    const [storage, known] = await Promise.all([this.#read(), this.#remembered(job.request)]);
+    const reads = [this.#read(), this.#remembered(job.request)] as const;
+    // A read that outlasted this turn could replace the storage after the next turn has written.
+    await Promise.allSettled(reads);
+    const [storage, known] = await Promise.all(reads);
     if (known !== null) return confirmed(known);
     if (!isWanted()) return confirmed(notHere);
     const { method, argument, once, caller, call, keepMillis } = job.request;
@@ -279,14 +298,24 @@ export class Activation {
   }
 
   /** The stored result of a call; null: it has none. */
-  async #remembered({ once, caller, call, isInDoubt }: Request): Promise<Outcome | null> {
+  async #remembered({
+    once,
+    caller,
+    call,
+    isInDoubt,
+    keepMillis,
+  }: Request): Promise<Outcome | null> {
     if (once === null && !isInDoubt) return null;
-    const [read] = await this.#asOwner([
-      { range: this.#deps.names.result(this.#id, once ?? caller) },
-    ]);
+    const { names, results } = this.#deps;
+    const key = names.result(this.#id, once ?? caller);
+    const [read] = await this.#asOwner([{ range: key }]);
     const [found] = read?.kind === 'range' ? read.keys : [];
     if (found === undefined) return null;
     const [stored, result] = decodeValue(found.value) as [number, Uint8Array];
+    // An alarm that keeps throwing repeats its calls without end, so each repeat extends the time.
+    if (once !== null && keepMillis === alarmKeepMillis) {
+      await this.#asOwner([await results.remember(key, found.value, keepMillis)]);
+    }
     return once !== null || stored === call ? { result } : null;
   }
 
@@ -311,7 +340,8 @@ export class Activation {
   /** The outcome of an attempt whose read or commit has failed. */
   #outcomeOf(error: unknown, { isInDoubt }: Request): Outcome {
     const { code, message } = error as QuorateError;
-    if (error instanceof QuorateError && !this.#home.lock.signal.aborted) {
+    if (code === 'PERMISSION_DENIED') this.#deps.report(error);
+    else if (error instanceof QuorateError && !this.#home.lock.signal.aborted) {
       // Only a commit gets these errors, and a commit follows the search for an earlier result.
       const isRefused = ['STATE_FULL', 'TOO_LARGE', 'TOO_MANY_OPS'].includes(code);
       const isFinal = !isInDoubt && code !== 'COMPACTED' && !isTemporary(error);

@@ -3,7 +3,7 @@
  * router makes this program's calls, and a host serves those of all programs.
  */
 
-import { invalidInput } from '../../base/errors.ts';
+import { hasCode, invalidInput } from '../../base/errors.ts';
 import { entityTakes, isMethodName, takes } from '../arguments.ts';
 import { ShardSet } from '../shards/shard-set.ts';
 import { type FleetDeps, reporter } from '../support/fleet.ts';
@@ -37,7 +37,9 @@ export class EntitySet implements Entities<EntityMethods> {
     const [names, totals] = [namesOf(name), this.#totals];
     const subject = () => `entities "${name}"`;
     const fail = (thrown: unknown) => this.#shards.fail(thrown);
-    const report = reporter({ onError: definition?.onError, subject, totals, fail });
+    const tell = reporter({ onError: definition?.onError, subject, totals, fail });
+    // A host that may not use its keys or its topic must not keep shards that others could serve.
+    const report = (error: unknown) => (hasCode(error, 'PERMISSION_DENIED') ? fail : tell)(error);
     let stopHandling = (): void => {};
     if (definition !== undefined) {
       if (self === null) {
@@ -46,8 +48,7 @@ export class EntitySet implements Entities<EntityMethods> {
       const results = new ResultLeases(names, definition.resultBytesMax, deps);
       const shared = { ...deps, names, definition, results, report };
       this.#host = new Host(shared, (id) => this.#shards.shardOf(id));
-      // A host that nobody can call must not keep its shards.
-      stopHandling = program.handle(names.topic, this.#host.receive, fail);
+      stopHandling = program.handle(names.topic, this.#host.receive, report);
     }
     const options = takes.shards.options({
       count: shardCount,

@@ -63,7 +63,7 @@ export interface RouterDeps {
   readonly names: Names;
   readonly clock: Clock;
   readonly shards: ShardSet;
-  readonly program: Pick<Program, 'call'>;
+  readonly program: Pick<Program, 'call' | 'isEnded'>;
   /** Whether this program has a method. Its owner will then get it too, when a deploy goes on. */
   readonly hasMethod: (name: string) => boolean;
   readonly totals: { callsTotal: number; repeatsTotal: number };
@@ -179,7 +179,7 @@ export class Router {
 
   /** @returns null if the caller waits no longer */
   async #repeat(call: Call): Promise<Exclude<Outcome, { again: unknown }> | null> {
-    const { clock, shards, totals } = this.#deps;
+    const { clock, shards, totals, program } = this.#deps;
     const { stop, turn, fixed } = call;
     const shard = shards.shardOf(fixed.id);
     let [timeouts, failures, ownedAt] = [0, 0, clock.monotonicMillis()];
@@ -202,7 +202,7 @@ export class Router {
       pause.stop();
       if (route.changed.signal.aborted) [timeouts, failures] = [0, 0];
       const isStuck = clock.monotonicMillis() - ownedAt > ownerlessMillis;
-      if (isStuck && turn?.purpose.stopping.aborted) stop.abort(ownerless);
+      if (program.isEnded || (isStuck && turn?.purpose.stopping.aborted)) stop.abort(ownerless);
       // The monotonic clock stands still while a machine is suspended, but results expire.
       if (clock.wallMillis() > call.endsAtWall + marginMillis / 2) stop.abort(late);
     }

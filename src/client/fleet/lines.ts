@@ -52,8 +52,8 @@ export class Lines {
   #current: Line | null = null;
   /** The line that is being opened, and what it has brought. `isReady`: all servers know of it. */
   #next: { line: Line; isReady: boolean; held: [Line, LineEvent, number][] } | null = null;
-  /** Set from a line's bad end until the next has reported it: whether that line had broadcasts. */
-  #broken: { readonly hadBroadcasts: boolean } | null = null;
+  /** What former lines may have lost, until the next has reported that. */
+  #lost = { calls: false, broadcasts: false };
   readonly #events = new Queue<readonly [Line, LineEvent, number]>();
   #hasGap = false;
   #isPaused = false;
@@ -159,7 +159,11 @@ export class Lines {
     else if (event.$case !== 'done' || event.value.id !== ownId) {
       (next?.held ?? this.#events).push([line, event, bytes]);
       return this.#pump();
-    } else if (next === null) return this.#endCurrent(event.value.error === null);
+    } else if (next === null) {
+      const { code } = event.value.error ?? {};
+      this.#lost.broadcasts ||= code !== undefined && line.hasBroadcast;
+      return this.#endCurrent(code === undefined || code === 'UNREACHABLE');
+    }
     else {
       next.isReady = true;
       this.#deps.targets.succeeded(line.link.address);
@@ -178,7 +182,7 @@ export class Lines {
     this.#current = null;
     if (this.#left !== null) return this.#left();
     if (!isClean) {
-      this.#broken = { hadBroadcasts: line.hasBroadcast || this.#broken?.hadBroadcasts === true };
+      this.#lost = { calls: true, broadcasts: line.hasBroadcast || this.#lost.broadcasts };
       this.#deps.targets.left(line.link.address);
       this.#owner.broke();
     }
@@ -189,13 +193,12 @@ export class Lines {
   #promote(): void {
     const { line, held } = this.#next as { line: Line; held: [Line, LineEvent, number][] };
     [this.#current, this.#next] = [line, null];
-    if (this.#broken !== null) {
-      line.send({ $case: 'broke', value: this.#broken.hadBroadcasts });
-      // If this line breaks too, the notice may be lost with it.
-      line.hasBroadcast = this.#broken.hadBroadcasts;
-      this.#events.push([line, gap, 0]);
-      this.#broken = null;
-    }
+    const lost = this.#lost;
+    this.#lost = { calls: false, broadcasts: false };
+    if (lost.calls || lost.broadcasts) line.send({ $case: 'broke', value: lost });
+    // If this line breaks too, the notice may be lost with it.
+    line.hasBroadcast = lost.broadcasts;
+    if (lost.calls) this.#events.push([line, gap, 0]);
     for (const item of held) this.#events.push(item);
     this.#owner.writable();
     this.#pump();

@@ -104,6 +104,8 @@ export class Program implements Fleet {
   readonly #reportedAt = new Map<string, number>();
   /** The messages that have come while the program joins; null: it does not. */
   #early: ProgramMessage[] | null = null;
+  /** Why a server has refused a topic since the last flush, which the next one fails with. */
+  #refusal: QuorateError | null = null;
   #closing: Promise<void> | null = null;
   #isEnded = false;
 
@@ -148,6 +150,10 @@ export class Program implements Fleet {
       if (signal?.aborted || !(hasCode(error, 'TIMEOUT') || hasCode(error, 'DISCONNECTED')))
         throw error;
     });
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded;
   }
 
   /** Whether the program has begun to connect. */
@@ -231,7 +237,13 @@ export class Program implements Fleet {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
       this.start();
-      this.#sends.begin(null, { resolve, reject, signal });
+      const confirmed = (): void => {
+        const refusal = this.#refusal;
+        this.#refusal = null;
+        if (refusal === null) resolve();
+        else reject(refusal);
+      };
+      this.#sends.begin(null, { resolve: confirmed, reject, signal });
     });
   }
 
@@ -307,7 +319,10 @@ export class Program implements Fleet {
       this.#sends.disconnect(event.value, 'it failed, or lost its server');
     else if (event.$case === 'refused') {
       const { topic, error } = event.value;
-      const report: Refused = (error) => this.#report('a handler gets no messages', error);
+      const report: Refused = (refusal) => {
+        this.#refusal = refusal;
+        this.#report('a handler gets no messages', refusal);
+      };
       if (error !== null)
         (this.#handlers.refusedOf(topic) ?? report)(QuorateError.from(errorOf(error)));
     } else if (event.$case === 'members') {

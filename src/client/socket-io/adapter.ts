@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import { Adapter, type BroadcastOptions, type Room } from 'socket.io-adapter';
 import type { Fleet } from '../types/fleet-shapes.ts';
+import { type Codec, codecOf, type Packet, type Parser, type Parts } from './codec.ts';
 import { Link, type Note } from './link.ts';
 
 /** Options of `createAdapter`. */
@@ -25,26 +26,10 @@ export interface AdapterOptions {
 interface Namespace {
   readonly name: string;
   readonly server: {
-    readonly opts?: { readonly connectionStateRecovery?: unknown };
-    readonly encoder: { encode(packet: object): Parts };
-    readonly _parser: { readonly Decoder: new (options: object) => Decoder };
+    readonly opts?: { readonly connectionStateRecovery?: unknown; readonly parser?: Parser };
   };
   _onServerSideEmit(args: unknown[]): void;
 }
-
-interface Decoder {
-  on(event: 'decoded', listener: (packet: Packet) => void): void;
-  add(part: unknown): void;
-}
-
-interface Packet {
-  readonly type: number;
-  readonly data: unknown[];
-}
-
-/** A packet as the namespace's parser encodes it for a client. Another codec would give the clients
- * of other servers other data, such as the fields that an object's `toJSON` hides. */
-type Parts = readonly (string | Uint8Array)[];
 
 type LocalSocket = { id: string; handshake: object; rooms: Set<Room>; data: unknown };
 
@@ -108,6 +93,7 @@ class FleetAdapter extends Adapter {
   readonly id = randomUUID();
   readonly #namespace: Namespace;
   readonly #link: Link;
+  readonly #codec: Codec;
   readonly #topics = new Map<Room, string>();
   /** The rooms that this adapter has told the others to put clients into, and how often, until they
    * have confirmed that. Their topics may not be known before. */
@@ -125,6 +111,7 @@ class FleetAdapter extends Adapter {
     super(namespace);
     this.#namespace = namespace;
     this.#link = link;
+    this.#codec = codecOf(namespace.server.opts?.parser);
     link.add(namespace.name, this);
   }
 
@@ -293,7 +280,7 @@ class FleetAdapter extends Adapter {
 
   /** Gives this program's clients the event of another. */
   #emit({ target, parts, request }: Extract<Body, { type: 'event' }>, from: string): void {
-    const [packet, options] = [this.#packetOf(parts), optionsOf(target)];
+    const [packet, options] = [this.#codec.decode(parts), optionsOf(target)];
     if (request === undefined) return super.broadcast(packet, options);
     const { fleet, topic, onError } = this.#link;
     const counted = (count: number) =>
@@ -377,28 +364,17 @@ class FleetAdapter extends Adapter {
 
   /** @throws what the parser throws, in the program's call of `emit` */
   #eventOf(packet: Packet, options: BroadcastOptions) {
-    const { name: nsp, server } = this.#namespace;
-    return { target: targetOf(options), parts: server.encoder.encode({ ...packet, nsp }) };
-  }
-
-  #packetOf(parts: Parts): Packet {
-    // The limit of attachments is for clients that are not trusted.
-    const decoder = new this.#namespace.server._parser.Decoder({
-      maxAttachments: Number.POSITIVE_INFINITY,
-    });
-    const packets: Packet[] = [];
-    decoder.on('decoded', (packet) => packets.push(packet));
-    for (const part of parts) decoder.add(part);
-    return packets[0] as Packet;
+    const parts = this.#codec.encode({ ...packet, nsp: this.#namespace.name });
+    return { target: targetOf(options), parts };
   }
 
   #partsOf(value: unknown): Parts {
-    const { name: nsp, server } = this.#namespace;
-    return server.encoder.encode({ type: eventPacket, nsp, data: ['value', { value }] });
+    const data = ['value', { value }];
+    return this.#codec.encode({ type: eventPacket, nsp: this.#namespace.name, data });
   }
 
   #valueOf(parts: Parts): unknown {
-    return (this.#packetOf(parts).data[1] as { value: unknown }).value;
+    return (this.#codec.decode(parts).data[1] as { value: unknown }).value;
   }
 }
 

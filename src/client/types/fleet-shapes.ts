@@ -66,7 +66,8 @@ export interface Fleet {
   onGap(listener: () => void): () => void;
   /**
    * Resolves when all servers that run have this program's topics, tags and earlier messages.
-   * @throws QuorateError TIMEOUT if a server has not confirmed that within two seconds
+   * @throws QuorateError TIMEOUT if a server has not confirmed that within two seconds;
+   *   PERMISSION_DENIED or OVERLOADED if a topic was refused since the last flush
    * @example
    * client.handle('news', console.log);
    * await client.flush();

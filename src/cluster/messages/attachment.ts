@@ -9,6 +9,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Tags } from '../../proto/client/tags.ts';
+import type { JoinRequest_Broke } from '../../proto/generated/quorate/v1/quorate.ts';
 import type {
   AttachedProgram,
   ProgramEvent,
@@ -30,6 +31,17 @@ const silentSecondsMax = 5;
 
 const gap: ProgramEvent = { $case: 'gap', value: {} };
 
+/** A server that counts as failed may run, and have missed the program's broadcasts. */
+const leftOut: ErrorInfo = { code: 'UNREACHABLE', message: 'a server that has failed was left out' };
+
+/** The limits of memory: for broadcasts that wait for a program (`in`), for other messages that do
+ * (`direct`), for its broadcasts and calls that have not left (`out`), and for its answers. In one
+ * pool, a flood of one kind would stop the other. */
+export type Pool = 'in' | 'direct' | 'out' | 'answers';
+
+/** The least time between two changes of a program's tags that all servers hear, milliseconds. */
+const tagsMillis = 100;
+
 /** What an attachment needs of the hub that has it. hub.ts explains the methods. */
 export interface AttachmentHub {
   readonly clock: Clock;
@@ -39,10 +51,10 @@ export interface AttachmentHub {
   publish(attachment: Attachment): void;
   forget(attachment: Attachment): void;
   forgetCalls(attachment: Attachment): void;
-  broke(name: string, hadBroadcasts: boolean): void;
+  broke(name: string, lost: JoinRequest_Broke): void;
   reported(attachment: Attachment, report: ProgramReport): void;
-  count(attachment: Attachment, way: 'in' | 'out', bytes: number): void;
-  hasRoom(attachment: Attachment, way: 'in' | 'out', times: number): boolean;
+  count(attachment: Attachment, pool: Pool, bytes: number): void;
+  hasRoom(attachment: Attachment, pool: Pool): boolean;
   resume(): void;
 }
 
@@ -50,18 +62,20 @@ export class Attachment implements AttachedProgram {
   readonly topics = new Set<string>();
   /** The members that this program has called since they last failed. */
   readonly callees = new Set<string>();
-  /** The memory of the messages that wait for this program, and of its own that have not left. */
-  readonly bytes = { in: 0, out: 0 };
+  /** What this program uses of each pool. */
+  readonly bytes: Record<Pool, number> = { in: 0, direct: 0, out: 0, answers: 0 };
   report: ProgramReport | null = null;
   entry: ProgramEntry;
   readonly link: ProgramLink;
   readonly #hub: AttachmentHub;
-  readonly #queue = new Queue<readonly [ProgramEvent, bytes: number]>();
+  readonly #queue = new Queue<readonly [ProgramEvent, Pool, bytes: number]>();
   /** The servers that had not confirmed this program's topics when it was told that all have, and
    * the barrier that they must answer. They may leave out broadcasts until then. */
   #unaware: { readonly servers: Set<PeerId>; readonly id: number } | null = null;
-  /** The ids of the flushes that wait for the barrier in progress to end; null: there is none. */
-  #flushes: number[] | null = null;
+  /** The ids of the flushes without an answer, the oldest first. */
+  readonly #flushes: number[] = [];
+  /** The newest tags, during the pause after a change; null: there is no pause. */
+  #nextTags: Tags | null = null;
   #hasBroken = false;
   #isEnding = false;
   #silentSeconds = 0;
@@ -93,7 +107,15 @@ export class Attachment implements AttachedProgram {
   }
 
   setTags(tags: Tags): void {
+    const isWaiting = this.#nextTags !== null;
+    this.#nextTags = tags;
+    if (isWaiting) return;
     if (this.isOpen) this.#change({ tags: pairsOf(tags) });
+    this.#hub.clock.after(tagsMillis, () => {
+      const next = this.#nextTags as Tags;
+      this.#nextTags = null;
+      if (next !== tags) this.setTags(next);
+    });
   }
 
   send(message: Omit<Message, 'sender' | 'to'>, to: string): void {
@@ -103,8 +125,7 @@ export class Attachment implements AttachedProgram {
 
   /** Flushes share barriers, so that many of them cost the other servers little. */
   flush(id: number): void {
-    if (this.#flushes === null) this.#confirm([id]);
-    else this.#flushes.push(id);
+    if (this.#flushes.push(id) === 1) this.#confirm();
   }
 
   end(id: number, isLeaving: boolean): void {
@@ -113,24 +134,27 @@ export class Attachment implements AttachedProgram {
     this.#isEnding = true;
     // Without an exchange, this is a server's own program that has never used messages.
     if (isLeaving && exchange.isActive) this.#change({ health: 'left' });
+    const hadFailed = exchange.failed.length > 0;
     exchange.barrier((_, late) => {
       if (!this.isOpen) return;
-      this.#push({ $case: 'done', value: { id, error: lateError(late) } }, 0);
+      for (const flush of this.#flushes.splice(0)) this.done(flush, lateError(late));
+      const error = lateError(late) ?? (hadFailed ? leftOut : null);
+      this.#push({ $case: 'done', value: { id, error } });
       this.#finish('ended');
       if (isLeaving) this.#forgetAfter(listedMillis);
       else this.#hub.forget(this);
     });
   }
 
-  broke(hadBroadcasts: boolean): void {
-    if (!this.#hasBroken) this.#hub.broke(this.entry.name, hadBroadcasts);
+  broke(lost: JoinRequest_Broke): void {
+    if (!this.#hasBroken) this.#hub.broke(this.entry.name, lost);
     this.#hasBroken = true;
   }
 
   drained(): void {
     while (this.#queue.length > 0 && !this.link.isFull()) {
-      const [event, bytes] = this.#queue.shift() as [ProgramEvent, number];
-      this.#hub.count(this, 'in', -bytes);
+      const [event, pool, bytes] = this.#queue.shift() as [ProgramEvent, Pool, number];
+      this.#hub.count(this, pool, -bytes);
       this.link.send(event);
     }
     this.#hub.resume();
@@ -139,8 +163,7 @@ export class Attachment implements AttachedProgram {
   closed(): void {
     const wasOpen = this.isOpen;
     this.#finish('closed');
-    this.#queue.drain();
-    this.#hub.count(this, 'in', -this.bytes.in);
+    for (const [, pool, bytes] of this.#queue.drain()) this.#hub.count(this, pool, -bytes);
     this.#hub.resume();
     if (!wasOpen) return;
     this.#timer = this.#hub.clock.after(returnMillis, () => {
@@ -151,24 +174,30 @@ export class Attachment implements AttachedProgram {
 
   // ---- from the hub ----
 
-  /** Gives the program a message, if it has room. Calls and answers get twice as much as
-   * broadcasts, because their loss shows only as a timeout. */
+  /** Gives the program a message, if it has room. A lost call or answer shows as a timeout. */
   deliver(from: PeerId, message: Message): void {
     const isBroadcast = message.kind === 'broadcast';
     if (isBroadcast && this.#unaware?.servers.has(from)) this.gap();
-    if (this.#hub.hasRoom(this, 'in', isBroadcast ? 1 : 2)) {
+    const pool = isBroadcast ? 'in' : 'direct';
+    if (this.#hub.hasRoom(this, pool)) {
       const { kind, id, sender: name, topic, data } = message;
-      this.#push({ $case: 'message', value: { kind, id, name, topic, data } }, bytesOf(message));
+      this.#push(
+        { $case: 'message', value: { kind, id, name, topic, data } },
+        pool,
+        bytesOf(message),
+      );
     } else if (isBroadcast) this.gap();
   }
 
+  /** Until its first flush has ended, a program's former connection still covers it. */
   gap(): void {
-    if (this.isOpen && this.topics.size > 0 && this.#queue.last()?.[0] !== gap) this.#push(gap, 0);
+    if (this.#unaware === null) return;
+    if (this.isOpen && this.topics.size > 0 && this.#queue.last()?.[0] !== gap) this.#push(gap);
   }
 
   /** Tells the program that its calls to a member may never be answered. */
   calleeBroke(name: string): void {
-    this.#push({ $case: 'broke', value: name }, 0);
+    this.#push({ $case: 'broke', value: name });
   }
 
   answered(server: PeerId, id: number): void {
@@ -200,23 +229,22 @@ export class Attachment implements AttachedProgram {
     this.#timer?.cancel();
   }
 
-  #confirm(ids: readonly number[]): void {
+  #confirm(): void {
     const { exchange } = this.#hub;
-    const waiting: number[] = [];
-    this.#flushes = waiting;
+    const count = this.#flushes.length;
+    if (this.isOpen && this.#nextTags !== null) this.#change({ tags: pairsOf(this.#nextTags) });
     exchange.barrier((barrier, late) => {
       this.#unaware ??= { servers: new Set([...late, ...exchange.failed]), id: barrier };
-      this.#flushes = null;
-      for (const id of ids) this.done(id, lateError(late));
-      if (waiting.length > 0) this.#confirm(waiting);
+      for (const id of this.#flushes.splice(0, count)) this.done(id, lateError(late));
+      if (this.#flushes.length > 0) this.#confirm();
     });
   }
 
-  #push(event: ProgramEvent, bytes: number): void {
+  #push(event: ProgramEvent, pool: Pool = 'in', bytes = 0): void {
     if (!this.isOpen) return;
     if (this.#queue.length === 0 && !this.link.isFull()) return this.link.send(event);
-    this.#queue.push([event, bytes]);
-    this.#hub.count(this, 'in', bytes);
+    this.#queue.push([event, pool, bytes]);
+    this.#hub.count(this, pool, bytes);
   }
 
   #finish(state: 'ended' | 'closed'): void {

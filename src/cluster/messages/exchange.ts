@@ -2,8 +2,8 @@
  * Keeps the other servers informed of this server's programs and topics, and learns theirs: all of
  * them when two servers meet, and then the changes. Servers without programs begin no exchange.
  *
- * Invariants: a server whose topics are not known for sure gets every broadcast. Whenever messages
- * or notices between two servers may have been lost, both report a gap, and tell each other all.
+ * Invariants: a server whose topics are not known for sure gets every broadcast. When a frame
+ * between two servers is lost, they tell each other all, and each that may miss a broadcast says so.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -184,7 +184,8 @@ export class Exchange {
     const partner = this.#partners.get(from);
     if (isNewStream && (partner?.hasEnded ?? true)) return;
     this.#deps.gap();
-    this.#tell(from, true, true);
+    // Without known topics, this server has left out no broadcast for that server's programs.
+    this.#tell(from, true, partner?.topics != null);
     Object.assign(this.#partners.get(from) ?? {}, { topics: null, telling: null });
   }
 
@@ -213,6 +214,8 @@ export class Exchange {
         this.#tell(peer, true, was?.health === 'dead');
       return;
     }
+    // A server that was cut off may have sent broadcasts until now.
+    if (was?.health === 'dead' && is?.health !== 'dead' && this.#isActive) gap();
     if (is?.health !== 'unknown') directory.serverLost(peer);
     if (is === undefined) this.#partners.delete(peer);
     // A server that has failed may still run and send, so a barrier must not count it as answered.
@@ -242,8 +245,8 @@ export class Exchange {
       if (notice.isWanted && telling === null) this.#markNew(notice.topic);
       (telling?.topics ?? partner.topics)?.[notice.isWanted ? 'add' : 'delete'](notice.topic);
     } else if (notice.type === 'broke') {
-      if (notice.hadBroadcasts) gap();
-      broke(notice.name);
+      if (notice.broadcasts) gap();
+      if (notice.calls) broke(notice.name);
     }
   }
 

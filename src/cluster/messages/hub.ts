@@ -13,6 +13,7 @@ import { openCallsMax } from '../../base/limits.ts';
 import { Meters } from '../../base/metrics/meters.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
 import { oneLine } from '../../base/text/one-line.ts';
+import type { JoinRequest_Broke } from '../../proto/generated/quorate/v1/quorate.ts';
 import type {
   MemberFeed,
   NewProgram,
@@ -22,7 +23,7 @@ import type {
 } from '../../replica/programs.ts';
 import { bytesOf, type Message } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
-import { Attachment, type AttachmentHub, pairsOf } from './attachment.ts';
+import { Attachment, type AttachmentHub, type Pool, pairsOf } from './attachment.ts';
 import { Directory } from './directory.ts';
 import { barrierIdEnd, Exchange } from './exchange.ts';
 import { Messenger, type MessengerDeps } from './messenger.ts';
@@ -49,8 +50,8 @@ export class Hub implements ProgramsApi, AttachmentHub {
   /** The programs of this server that handle each topic, and those that have called each member. */
   readonly #handlers = new Map<string, Set<Attachment>>();
   readonly #callers = new Map<string, Set<Attachment>>();
-  readonly #bytes = { in: 0, out: 0 };
-  readonly #overflows = { in: 0, out: 0, handlers: 0 };
+  readonly #bytes: Record<Pool, number> = { in: 0, direct: 0, out: 0, answers: 0 };
+  readonly #overflows = { in: 0, direct: 0, out: 0, answers: 0, handlers: 0 };
   #timer: Timer | null = null;
   /** Called when a program has gone; set once this server begins to stop. */
   #moved: (() => void) | null = null;
@@ -138,8 +139,12 @@ export class Hub implements ProgramsApi, AttachmentHub {
     const usage = (name: string, used: number, overflows: number) =>
       ({ name, unit: 'bytes', used, limit: this.#bytesMax, overflows }) as const;
     return [
-      usage('messages-out', bytes.out, overflows.out),
-      usage('messages-in', Math.max(bytes.in, inbox.bytes), overflows.in + inbox.overflows),
+      usage('messages-out', Math.max(bytes.out, bytes.answers), overflows.out + overflows.answers),
+      usage(
+        'messages-in',
+        Math.max(bytes.in, bytes.direct, inbox.bytes),
+        overflows.in + overflows.direct + inbox.overflows,
+      ),
       usage('message-handlers', most('handlerBytes'), overflows.handlers),
       { ...usage('member-calls', most('openCalls'), 0), unit: 'items', limit: openCallsMax },
     ];
@@ -160,8 +165,9 @@ export class Hub implements ProgramsApi, AttachmentHub {
     if (!way.ok) return isAnswer ? undefined : from.done(id, way.error);
     const { peers, isForProgram } = way.value;
     const bytes = bytesOf(message);
+    const pool = isAnswer ? 'answers' : 'out';
     const done = (misses: readonly Miss[]): void => {
-      this.count(from, 'out', -bytes);
+      this.count(from, pool, -bytes);
       if (kind === 'broadcast') from.done(id, this.#stallError(misses));
       else if (kind === 'call' && misses.length === peers.length) {
         const code = misses.some(({ reason }) => reason === 'stalled')
@@ -175,7 +181,7 @@ export class Hub implements ProgramsApi, AttachmentHub {
       this.#callers.getOrInsertComputed(to, () => new Set()).add(from);
     }
     this.#counts.sent += 1;
-    this.count(from, 'out', bytes);
+    this.count(from, pool, bytes);
     this.exchange.activate();
     this.exchange.flush();
     this.messenger.send(peers, { message: isForProgram ? { ...message, to } : message, done });
@@ -216,10 +222,10 @@ export class Hub implements ProgramsApi, AttachmentHub {
   }
 
   /** Tells all servers that a program has lost its last connection. */
-  broke(name: string, hadBroadcasts: boolean): void {
-    this.exchange.announce({ type: 'broke', name, hadBroadcasts });
-    if (hadBroadcasts) this.#gap();
-    this.#calleeBroke(name);
+  broke(name: string, { calls, broadcasts }: JoinRequest_Broke): void {
+    this.exchange.announce({ type: 'broke', name, calls, broadcasts });
+    if (broadcasts) this.#gap();
+    if (calls) this.#calleeBroke(name);
   }
 
   reported(attachment: Attachment, report: ProgramReport): void {
@@ -229,17 +235,17 @@ export class Hub implements ProgramsApi, AttachmentHub {
     this.#overflows.handlers += report.dropped;
   }
 
-  /** Counts the memory of messages that wait for a program (`in`), or to leave (`out`). */
-  count(attachment: Attachment, way: 'in' | 'out', bytes: number): void {
-    attachment.bytes[way] += bytes;
-    this.#bytes[way] += bytes;
+  /** Counts memory that a program takes from a pool, or gives back. */
+  count(attachment: Attachment, pool: Pool, bytes: number): void {
+    attachment.bytes[pool] += bytes;
+    this.#bytes[pool] += bytes;
   }
 
-  /** Whether a program may queue one more message. @param times multiplies the limit */
-  hasRoom({ bytes }: Attachment, way: 'in' | 'out', times: number): boolean {
-    if (bytes[way] === 0 || bytes[way] < times * this.#bytesMax - this.#bytes[way]) return true;
-    this.#overflows[way] += 1;
-    if (way === 'in') this.#counts.dropped += 1;
+  /** Whether a program may queue one more message. */
+  hasRoom({ bytes }: Attachment, pool: Pool): boolean {
+    if (bytes[pool] === 0 || bytes[pool] < this.#bytesMax - this.#bytes[pool]) return true;
+    this.#overflows[pool] += 1;
+    if (pool !== 'out') this.#counts.dropped += 1;
     return false;
   }
 
@@ -257,8 +263,8 @@ export class Hub implements ProgramsApi, AttachmentHub {
   /** Whether senders must slow down for the program that embeds this server. Other programs are
    * not waited for, because they would hold up each other. */
   get #waitsForOwn(): boolean {
-    const own = this.#bytes.in > 0 ? this.#own : undefined;
-    return own?.entry.health === 'alive' && own.bytes.in > this.#bytesMax / 8;
+    const own = this.#bytes.in + this.#bytes.direct > 0 ? this.#own : undefined;
+    return own?.entry.health === 'alive' && own.bytes.in + own.bytes.direct > this.#bytesMax / 8;
   }
 
   /** The servers to which a message goes, or why it cannot be sent. */
@@ -270,7 +276,7 @@ export class Hub implements ProgramsApi, AttachmentHub {
     if (!members.ok) return members;
     if (id < barrierIdEnd && !isAnswer)
       return refusal('BAD_REQUEST', `ids begin at ${barrierIdEnd}`);
-    if (!this.hasRoom(from, 'out', isAnswer ? 2 : 1))
+    if (!this.hasRoom(from, isAnswer ? 'answers' : 'out'))
       return { ok: false, error: overloaded } as const;
     if (kind === 'broadcast') return through(this.exchange.interestedIn(topic));
     const member = this.#directory.find(to);

@@ -52,8 +52,8 @@ const bodies = {
   program: { code: 3, body: record({ entry }) },
   forgotten: { code: 4, body: record({ name }) },
   topic: { code: 5, body: record({ topic: text(topicBytesMax, 'a topic'), isWanted: flag }) },
-  /** A program has lost a connection, and with it perhaps calls to it, and its own broadcasts. */
-  broke: { code: 6, body: record({ name, hadBroadcasts: flag }) },
+  /** A program may have lost calls to it, or its own broadcasts, with a connection. */
+  broke: { code: 6, body: record({ name, calls: flag, broadcasts: flag }) },
 };
 
 /** One change of a server's programs or topics. */

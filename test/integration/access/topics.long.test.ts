@@ -34,7 +34,7 @@ test('a user sends only to topics that it may write, and gets only those that it
     assert.is.not(ann.name, bob.name);
     const got: string[] = [];
     for (const topic of ['a/1', 'b/1']) bob.handle(topic, (_, from) => got.push(topic) && from);
-    await bob.flush();
+    assert.is((await errorOf(bob.flush())).code, 'PERMISSION_DENIED');
     await eventually('the refusal of b/1', () => refusals.length > 0);
     assert.is(refusals[0]?.code, 'PERMISSION_DENIED');
     for (const topic of ['b/1', 'a/1']) await ann.broadcast(topic);
@@ -45,11 +45,13 @@ test('a user sends only to topics that it may write, and gets only those that it
       assert.is((await errorOf(sent)).code, 'PERMISSION_DENIED');
     }
 
+    let gaps = 0;
+    bob.onGap(() => ++gaps);
     await stage.change({ kind: 'revokePermission', role: 'bob', range: may('read', 'a/') });
     await stage.change({ kind: 'grantPermission', role: 'bob', permission: may('read', 'b/') });
     await ann.broadcast('a/1');
     await ann.call(bob.name as string, 'b/1');
-    assert.equal(got, ['b/1']);
+    assert.equal([got, gaps], [['b/1'], 1]);
   }));
 
 test('a client without a login cannot join, and one that has not joined only sends', () =>
@@ -73,17 +75,20 @@ test('a client without a login cannot join, and one that has not joined only sen
     assert.equal(names, [member.name]);
   }));
 
-test('a host of entities that may not read their topic fails, and keeps no shard', () =>
-  withStage({}, async (stage) => {
-    const all = (on: 'keys' | 'shards') => rangeOfNames({ on, name: text('e'), isPrefix: true });
-    await stage.addUser(
-      'ann',
-      [all('keys'), all('shards')].map((range) => ({ access: 'readWrite', ...range })),
-    );
-    await using ann = await join(stage, 'ann');
-    const carts = ann.entities('carts', { load: () => ({}), methods: {}, onError: () => {} });
-    await eventually('the end of the host', () => carts.signal.aborted);
-    assert.match(carts.signal.reason.message, 'topics');
-  }));
+for (const lacking of ['keys', 'topics'] as const) {
+  test(`a host of entities without its ${lacking} fails, and keeps no shard`, () =>
+    withStage({}, async (stage) => {
+      const kinds = (['keys', 'topics', 'shards'] as const).filter((on) => on !== lacking);
+      const ranges = kinds.map((on) => rangeOfNames({ on, name: text('e'), isPrefix: true }));
+      await stage.addUser(
+        'ann',
+        ranges.map((range) => ({ access: 'readWrite', ...range })),
+      );
+      await using ann = await join(stage, 'ann');
+      const carts = ann.entities('carts', { load: () => ({}), methods: {}, onError: () => {} });
+      await eventually('the end of the host', () => carts.signal.aborted);
+      assert.match(carts.signal.reason.message, lacking);
+    }));
+}
 
 test.run();

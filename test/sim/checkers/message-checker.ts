@@ -43,6 +43,7 @@ export class Talker {
   readonly events: string[] = [];
   /** The tag of each member that runs, by the events. */
   readonly members = new Map<string, string | undefined>();
+  openFlushes = 0;
   tag = '0';
   joinedStep = Number.POSITIVE_INFINITY;
   readonly #world: World;
@@ -82,6 +83,16 @@ export class Talker {
         () => Object.assign(sent, { outcome: 'done' }),
         ({ code }: QuorateError) => Object.assign(sent, { outcome: code }),
       );
+    });
+  }
+
+  /** Begins two flushes, of which the second has to wait for the first. */
+  flush(): void {
+    this.run(() => {
+      for (const flush of [this.client?.flush(), this.client?.flush()]) {
+        this.openFlushes += 1;
+        void flush?.catch(() => {}).finally(() => --this.openFlushes);
+      }
     });
   }
 

@@ -44,6 +44,7 @@ class Stage {
       const { running } = this;
       const to = this.rng.below(3) === 0 ? this.pick(running).name : this.pick(topics);
       this.pick(running).send(to);
+      if (this.rng.below(4) === 0) this.pick(running).flush();
       this.cluster.pass(this.rng.below(8) === 0 ? 60 : 0.3);
     }
   }
@@ -62,6 +63,7 @@ class Stage {
     cluster.until(() => all.every(({ state }) => state !== 'joining'), 'a program does not join');
     cluster.pass(15_000);
     assert.is(wrongList(all), null);
+    for (const { openFlushes } of this.running) assert.is(openFlushes, 0);
     for (const receiver of all) for (const sender of all) receiver.check(sender);
     // After the faults, everything works again.
     const marks = this.running.map((one) => one.sent.length);

@@ -50,6 +50,8 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
   readonly #backend: Backend;
   readonly #call: Call<v1.JoinResponse>;
   readonly #memory: Reservation | undefined;
+  /** The topics that the program has named, and whether its user may read each. */
+  readonly #topics = new Map<string, boolean>();
   #program: AttachedProgram | null = null;
   #members: ReturnType<typeof reportMembers> | null = null;
   #stopChecks = (): void => {};
@@ -99,6 +101,10 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     ] as const;
     const kind = oneOf('kind', wanted, kinds);
     if (!labelPattern.test(label)) throw badRequest('a label has 1 to 64 letters, digits or _ . -');
+    if (!this.principal.isRoot && !local.hasCaughtUp && replica.leaderless() === null) {
+      local.catchUp(() => {});
+      throw failure({ code: 'BEHIND', message: 'this server is still learning the permissions' });
+    }
     const denial = authorizer.decide(this.principal, 'Join', this.#loginError());
     if (denial !== null) throw failure(denial);
     const version = local.hasCaughtUp ? replica.state?.version : undefined;
@@ -118,7 +124,8 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     this.#pong();
     this.#stopChecks = replica.onAuthChanged(() => {
       const error = this.#loginError();
-      if (error !== null) this.#fail(error);
+      if (error !== null) return this.#fail(error);
+      for (const topic of this.#topics.keys()) this.#checkTopic(attached, topic);
     });
   }
 
@@ -164,20 +171,28 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     else this.#send({ $case: 'done', value: { id, error } });
   }
 
-  /** A topic that the user may not read is kept all the same, so that a later grant takes effect. */
   #setTopic(program: AttachedProgram, topic: string, isHandled: boolean): void {
-    if (program.topics.has(topicOf(topic)) === isHandled) return;
+    if (this.#topics.has(topicOf(topic)) === isHandled) return;
     const bytes = (isHandled ? 1 : -1) * (topicBytes + 2 * topic.length);
     if (this.#memory?.resize(this.#memory.bytes + bytes) === false) {
-      const message = `the server has no memory for more than ${program.topics.size} of its topics`;
+      const message = `the server has no memory for more than ${this.#topics.size} of its topics`;
       return this.#send({
         $case: 'refused',
         value: { topic, error: { code: 'OVERLOADED', message } },
       });
     }
-    program.setTopic(topic, isHandled);
-    const denial = isHandled ? this.#denial(toRead, topic) : null;
-    if (denial === null) return;
+    if (isHandled) return this.#checkTopic(program, topic);
+    this.#topics.delete(topic);
+    program.setTopic(topic, false);
+  }
+
+  /** Gives the program a topic or takes it away, by the present permissions. */
+  #checkTopic(program: AttachedProgram, topic: string): void {
+    const [wasAllowed, denial] = [this.#topics.get(topic), this.#denial(toRead, topic)];
+    if (wasAllowed === (denial === null)) return;
+    this.#topics.set(topic, denial === null);
+    program.setTopic(topic, denial === null);
+    if (denial === null) return wasAllowed === false ? program.gap() : undefined;
     const error = this.#backend.authorizer.reject(this.principal, 'Handle', denial);
     this.#send({ $case: 'refused', value: { topic, error } });
   }

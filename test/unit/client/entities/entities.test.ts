@@ -333,6 +333,17 @@ test('an alarm that throws rings again after growing pauses, and can set the nex
   );
 });
 
+test('an alarm that keeps throwing makes its call of another entity only once', async () => {
+  const alarm = async () => {
+    await all.get('y').add(1);
+    throw new Error('the mail is down');
+  };
+  const { clock, x, all } = await counters({ set: (_, { setAlarm }) => setAlarm(0) }, { alarm });
+  await clock.until(x.run('set'));
+  await clock.elapse(1_200_000);
+  assert.is(await clock.until(all.get('y').read()), 1);
+});
+
 test('an idle entity leaves the memory, and a cleared one is loaded anew', async () => {
   const unloaded: number[] = [];
   const clear: Script = (_, { storage }) => {
