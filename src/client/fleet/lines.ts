@@ -163,8 +163,7 @@ export class Lines {
       const { code } = event.value.error ?? {};
       this.#lost.broadcasts ||= code !== undefined && line.hasBroadcast;
       return this.#endCurrent(code === undefined || code === 'UNREACHABLE');
-    }
-    else {
+    } else {
       next.isReady = true;
       this.#deps.targets.succeeded(line.link.address);
       const old = this.#current;

@@ -32,7 +32,10 @@ const silentSecondsMax = 5;
 const gap: ProgramEvent = { $case: 'gap', value: {} };
 
 /** A server that counts as failed may run, and have missed the program's broadcasts. */
-const leftOut: ErrorInfo = { code: 'UNREACHABLE', message: 'a server that has failed was left out' };
+const leftOut: ErrorInfo = {
+  code: 'UNREACHABLE',
+  message: 'a server that has failed was left out',
+};
 
 /** The limits of memory: for broadcasts that wait for a program (`in`), for other messages that do
  * (`direct`), for its broadcasts and calls that have not left (`out`), and for its answers. In one

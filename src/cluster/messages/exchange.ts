@@ -3,7 +3,7 @@
  * them when two servers meet, and then the changes. Servers without programs begin no exchange.
  *
  * Invariants: a server whose topics are not known for sure gets every broadcast. When a frame
- * between two servers is lost, they tell each other all, and each that may miss a broadcast says so.
+ * between two servers is lost, they tell each other all, and report a gap to their programs.
  */
 
 import type { Clock } from '../../base/clock.ts';
