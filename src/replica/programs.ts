@@ -16,6 +16,8 @@ export type ProgramEvent = NonNullable<Writable<JoinResponse>['event']>;
 /** A program that connects. A server's own program needs no name. */
 export type NewProgram = Pick<ProgramEntry, 'name' | 'epoch' | 'startedAt' | 'kind'> & {
   readonly tags: Tags;
+  /** Whether it still has a connection that works. @default false */
+  readonly isMove?: boolean;
 };
 
 /** The connection to a program. */

@@ -29,7 +29,7 @@ const gap: LineEvent = { $case: 'gap', value: {} };
 /** The program that uses the lines. */
 export interface LinesOwner {
   /** The steps that describe the program to a new server. */
-  introduction(epoch: number): Iterable<Step>;
+  introduction(epoch: number, isMove: boolean): Iterable<Step>;
   ping(): Step;
   /** Called twice a second. */
   tick(): void;
@@ -133,7 +133,8 @@ export class Lines {
 
   readonly #handlers: LineHandlers = {
     opened: (line) => {
-      for (const step of this.#owner.introduction(this.#epoch)) line.send(step);
+      const isMove = this.#current !== null && this.#current.silentTicks <= silentTicksMax;
+      for (const step of this.#owner.introduction(this.#epoch, isMove)) line.send(step);
       line.send({ $case: 'flush', value: ownId });
     },
     received: (line, event, bytes) => this.#received(line, event, bytes),

@@ -290,7 +290,7 @@ export class Program implements Fleet {
 
   #owner(): LinesOwner {
     return {
-      introduction: (epoch) => this.#introduction(epoch),
+      introduction: (epoch, isMove) => this.#introduction(epoch, isMove),
       ping: () => ({
         $case: 'ping',
         value: { ...this.#handlers.report(), openCalls: this.#sends.size },
@@ -303,9 +303,9 @@ export class Program implements Fleet {
     };
   }
 
-  *#introduction(epoch: number): Iterable<Step> {
+  *#introduction(epoch: number, isMove: boolean): Iterable<Step> {
     const { kind } = this.#identity;
-    yield { $case: 'hello', value: { ...this.#hello, epoch, kind, tags: this.#tags } };
+    yield { $case: 'hello', value: { ...this.#hello, epoch, isMove, kind, tags: this.#tags } };
     for (const all = [...this.#handlers.topics]; all.length > 0;) {
       yield { $case: 'topics', value: { topics: all.splice(-topicsMax), isHandled: true } };
     }

@@ -95,13 +95,15 @@ export class Hub implements ProgramsApi, AttachmentHub {
     return this.#own?.isOpen === true;
   }
 
-  attach(program: NewProgram, link: ProgramLink): Attachment | ErrorInfo {
+  attach({ isMove, ...program }: NewProgram, link: ProgramLink): Attachment | ErrorInfo {
     const { peers, roster } = this.#deps;
     const isOwn = program.kind === 'server';
     const name = isOwn ? peers.self.name : program.name;
     const before = this.#attached.get(name);
     if (!isOwn && !roster.members.ok) return roster.members.error;
     if (!isOwn && this.#moved !== null) return { code: 'STOPPING', message: 'this server stops' };
+    // Another address may lead to the very server that the program is to leave.
+    if (isMove && before?.isOpen) return { code: 'STOPPING', message: 'use another server' };
     const newer = { code: 'CONFLICT', message: 'this program has a newer connection' } as const;
     if (before && before.entry.epoch >= program.epoch) return newer;
     before?.close(newer);
