@@ -5,13 +5,16 @@
 import type { ErrorInfo } from '../base/errors.ts';
 import type { MemberChanges } from '../proto/client/member-events.ts';
 import type { Tags } from '../proto/client/tags.ts';
-import type { JoinRequest_Broke, JoinResponse } from '../proto/generated/quorate/v1/quorate.ts';
+import type {
+  JoinRequest_Broke,
+  JoinResponse_Event,
+} from '../proto/generated/quorate/v1/quorate.ts';
 import type { Writable } from '../proto/protobuf.ts';
 import type { Message } from '../transport/messages/envelope-codec.ts';
 import type { ProgramEntry } from '../transport/messages/program-notices.ts';
 
 /** Something that a server tells a program. */
-export type ProgramEvent = NonNullable<Writable<JoinResponse>['event']>;
+export type ProgramEvent = NonNullable<Writable<JoinResponse_Event>['event']>;
 
 /** A program that connects. A server's own program needs no name. */
 export type NewProgram = Pick<ProgramEntry, 'name' | 'epoch' | 'startedAt' | 'kind'> & {

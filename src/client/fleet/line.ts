@@ -5,7 +5,9 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import { topicBytesMax } from '../../base/limits.ts';
 import { methods, responseOf } from '../../proto/client/api.ts';
+import { TurnBatch } from '../../proto/client/turn-batch.ts';
 import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import { type Decoded, encode, type Writable } from '../../proto/protobuf.ts';
 import { Link, type LinkDeps, type Receiver, type Reply } from '../connection/link.ts';
@@ -15,10 +17,10 @@ import type { ClientSettings } from '../options.ts';
 const windowBytes = 1024 * 1024;
 
 /** What a program tells its server. */
-export type Step = NonNullable<Writable<v1.JoinRequest>['step']>;
+export type Step = NonNullable<Writable<v1.JoinRequest_Step>['step']>;
 
 /** What a server tells its program. */
-export type LineEvent = NonNullable<Decoded<v1.JoinResponse>['event']>;
+export type LineEvent = NonNullable<Decoded<v1.JoinResponse_Event>['event']>;
 
 /** What a line reports to its owner. */
 export interface LineHandlers {
@@ -38,6 +40,7 @@ export class Line implements Receiver {
   silentTicks = 0;
   hasBroadcast = false;
   readonly #handlers: LineHandlers;
+  readonly #steps: TurnBatch<{ readonly step: Step }>;
   /** The id of the call; 0: no step was sent yet. */
   #id = 0;
   #usedBytes = 0;
@@ -45,6 +48,7 @@ export class Line implements Receiver {
 
   constructor(settings: ClientSettings, deps: LinkDeps, handlers: LineHandlers) {
     this.#handlers = handlers;
+    this.#steps = new TurnBatch(deps.clock, (steps) => this.link.postNow(() => this.#post(steps)));
     this.link = new Link(settings, deps, {
       opened: () => handlers.opened(this),
       closed: () => this.#end(null),
@@ -59,19 +63,20 @@ export class Line implements Receiver {
 
   /** Sends a step. Without a connection it is dropped: the first steps tell the present state. */
   send(step: Step): void {
-    const { link } = this;
-    if (!link.isOpen) return;
-    const request = encode(v1.JoinRequest, { step });
-    if (this.#id !== 0) return link.post({ id: this.#id, request });
-    this.#id = link.expect(this);
-    link.post({ id: this.#id, method: methods.join.name, request, credit: windowBytes });
+    const dataBytes = step.$case === 'message' ? (step.value.data?.length ?? 0) : 0;
+    const bytes =
+      step.$case === 'topics' ? topicBytesMax * (step.value.topics?.length ?? 0) : dataBytes;
+    if (this.link.isOpen) this.#steps.add({ step }, bytes);
   }
 
   replied({ error, response }: Reply): void {
     if (error !== null) return this.#end(error);
-    const { event } = responseOf(methods.join.responseType, response);
+    const { events } = responseOf(methods.join.responseType, response);
     this.silentTicks = 0;
-    if (event !== null) this.#handlers.received(this, event, response.length);
+    for (const [at, { event }] of events.entries()) {
+      const bytes = at === events.length - 1 ? response.length : 0;
+      if (event !== null && !this.#isClosed) this.#handlers.received(this, event, bytes);
+    }
   }
 
   /** Lets the server send more, because an event of this size is dealt with. */
@@ -85,8 +90,16 @@ export class Line implements Receiver {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#steps.flush();
     if (this.#id !== 0) this.link.post({ id: this.#id, cancel: true });
     this.link.end();
+  }
+
+  #post(steps: readonly { readonly step: Step }[]): void {
+    const [{ link }, request] = [this, encode(v1.JoinRequest, { steps })];
+    if (this.#id !== 0) return link.post({ id: this.#id, request });
+    this.#id = link.expect(this);
+    link.post({ id: this.#id, method: methods.join.name, request, credit: windowBytes });
   }
 
   #end(error: ErrorInfo | null): void {

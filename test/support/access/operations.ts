@@ -99,7 +99,7 @@ export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   ConfirmedStatus: ['a login', {}],
   Members: ['a login', {}],
   WatchMembers: ['a login', {}],
-  Join: ['a login', { hello: { label: 'p', kind: 'caller', token: 't' } }],
+  Join: ['a login', { steps: [{ hello: { label: 'p', kind: 'caller', token: 't' } }] }],
   Plan: ['a login', {}],
   Why: ['a login', nobody],
   History: ['a login', {}],

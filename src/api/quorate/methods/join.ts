@@ -10,6 +10,7 @@ import { messageBytesMax, topicBytesMax } from '../../../base/limits.ts';
 import { isOneLine } from '../../../base/text/one-line.ts';
 import { addressesForRemote } from '../../../proto/client/remote-view.ts';
 import { type Tags, whyNoTags } from '../../../proto/client/tags.ts';
+import { TurnBatch } from '../../../proto/client/turn-batch.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import type { Decoded } from '../../../proto/protobuf.ts';
 import type { AttachedProgram, ProgramEvent } from '../../../replica/programs.ts';
@@ -37,7 +38,7 @@ const joinVersion = 3;
 /** The estimated memory of a topic besides its text, bytes. */
 const topicBytes = 300;
 
-type Step = NonNullable<Decoded<v1.JoinRequest>['step']>;
+type Step = NonNullable<Decoded<v1.JoinRequest_Step>['step']>;
 
 /** The handler of the method Join. It checks permissions itself, because a message that is refused
  * must not end the call, and no step may wait for a leader. */
@@ -52,6 +53,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
   readonly #memory: Reservation | undefined;
   /** The topics that the program has named, and whether its user may read each. */
   readonly #topics = new Map<string, boolean>();
+  readonly #events: TurnBatch<{ readonly event: ProgramEvent }>;
   #program: AttachedProgram | null = null;
   #members: ReturnType<typeof reportMembers> | null = null;
   #stopChecks = (): void => {};
@@ -61,6 +63,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     this.#backend = backend;
     this.#call = call;
     this.#memory = call.account && new Reservation(call.account, 'kept');
+    this.#events = new TurnBatch(backend.clock, (events) => call.isClosed || call.send({ events }));
     call.onDrained(() => {
       call.setPaused(false);
       this.#members?.report();
@@ -68,20 +71,25 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     });
   }
 
-  message({ step }: Decoded<v1.JoinRequest>): void {
-    const [call, program] = [this.#call, this.#program];
+  message({ steps }: Decoded<v1.JoinRequest>): void {
+    for (const { step } of steps) this.#take(step);
+    // The answers to a program's own steps do not wait for room, so its steps must.
+    if (isFull(this.#call, queuedBytesMax)) this.#call.setPaused(true);
+  }
+
+  #take(step: Step | null): void {
+    const program = this.#program;
     if (step?.$case === 'hello' && program === null) return this.#attach(step.value);
     if (step === null || step.$case === 'hello' || program === null) {
       throw badRequest('the first step of Join, and no other, is hello');
     }
     program.heard(step.$case === 'ping' ? step.value : undefined);
     this.#step(program, step);
-    // The answers to a program's own steps do not wait for room, so its steps must.
-    if (isFull(call, queuedBytesMax)) call.setPaused(true);
   }
 
   ended(): void {
     this.cancelled();
+    this.#events.flush();
     this.#call.end();
   }
 
@@ -214,7 +222,8 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
   }
 
   #send(event: ProgramEvent): void {
-    this.#call.send({ event });
+    const dataBytes = event.$case === 'message' ? (event.value.data?.length ?? 0) : 0;
+    this.#events.add({ event }, event.$case === 'members' ? Number.POSITIVE_INFINITY : dataBytes);
   }
 
   #fail(error: ErrorInfo): void {
