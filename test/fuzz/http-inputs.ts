@@ -81,6 +81,9 @@ function messageOf(chance: Chance, type: DescMessage, depth = 0): JsonValue {
   const inner = type.name === 'BatchCall' ? chance.pick(batched) : null;
   const fields = chosen.map((field) => {
     const one = () => fieldValue(chance, field, depth);
+    if (field.fieldKind === 'map') {
+      return [field.name, Object.fromEntries(chance.some(3, () => [chance.pick(names), one()]))];
+    }
     return [field.name, field.fieldKind === 'list' ? chance.some(3, one) : one()];
   });
   if (inner !== null) {

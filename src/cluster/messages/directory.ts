@@ -108,8 +108,12 @@ export class Directory {
       if (!this.#roster.members.ok) return null;
       const { changed } = reader;
       const names = [...(changed ?? this.#homes.keys())];
-      const programs = names.flatMap((name) => this.#programOf(name) ?? []);
       const members = this.servers;
+      // The entry of a server's own program is forgotten too, and must not make the server leave.
+      const ofServers = new Set(members.map(({ name }) => name));
+      const programs = names.flatMap(
+        (name) => (!ofServers.has(name) && this.#programOf(name)) || [],
+      );
       const text = JSON.stringify(members);
       const isNew = changed === null || programs.length > 0 || text !== told;
       [reader.changed, told] = [new Set(), text];

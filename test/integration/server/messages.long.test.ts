@@ -10,7 +10,7 @@ import { mebibyte } from '../../../src/base/text/units.ts';
 import type { Server } from '../../../src/index.ts';
 import { errorOf, rejectionOf } from '../../support/caught-errors.ts';
 import { eventually } from '../../support/process/eventually.ts';
-import { TestFleet, untilAllMet } from '../../support/server/test-fleet.ts';
+import { SeenEvents, TestFleet, untilAllMet } from '../../support/server/test-fleet.ts';
 import { CollectedLog } from '../../support/transport/transport-world.ts';
 
 const fleet = new TestFleet();
@@ -156,6 +156,7 @@ test('a stop finishes the calls that have begun, refuses new ones, and sends all
 });
 
 test('a stop ends the calls to a member, and it is heard at once after its restart', async () => {
+  const seen = new SeenEvents(a.watchMembers());
   const began = new Promise((resolve) => c.handle('last', () => resolve(null) ?? never()));
   const open = errorOf(a.call('c', 'last', 1, { timeoutMillis: 60_000 }));
   await began;
@@ -168,6 +169,9 @@ test('a stop ends the calls to a member, and it is heard at once after its resta
   c.handle('last', () => 'again');
   assert.is(await c.call('a', 'hello'), 'a');
   assert.is(await a.call('c', 'last'), 'again');
+  await Promise.all([c.flush(), a.flush()]);
+  await a.call('c', 'last');
+  assert.is(seen.of('c'), 'join leave join');
 });
 
 test('after a restart, a broadcast waits until it is known which members run', async () => {
