@@ -1,6 +1,6 @@
 /**
  * Encodes packets for other programs as Socket.IO encodes them for its clients. Another codec would
- * give the clients of other programs other data, such as the fields that an object's `toJSON` hides.
+ * give the clients of other programs other data, such as the fields that a `toJSON` hides.
  */
 
 import { randomUUID } from 'node:crypto';
