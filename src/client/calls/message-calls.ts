@@ -12,7 +12,7 @@ import type { Caller } from './caller.ts';
 /** Makes the methods, and the function that ends what they have begun. @internal */
 export function messageCalls(caller: Caller): { methods: Fleet; close(): Promise<void> } {
   const { core } = caller;
-  /** Ends a handler, a listener or a watch. A server's program outlasts its clients. */
+  /** Each removes a handler or a listener. A server's program outlasts its clients. */
   const enders = new Set<() => void>();
   const kept = (end: () => void): (() => void) => {
     if (core.server === null) return end;
@@ -42,9 +42,9 @@ export function messageCalls(caller: Caller): { methods: Fleet; close(): Promise
   const close = async (): Promise<void> => {
     if (core.server === null) return core.program.close();
     closed.abort();
-    // The handlers may use the client, so those that run end first.
-    if (enders.size > 0) await core.program.settle();
     for (const end of enders) end();
+    // Handlers that have begun may use the client, so it stays open until they have returned.
+    if (enders.size > 0) await core.program.settle();
   };
   return { methods, close };
 }
