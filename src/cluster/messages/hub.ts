@@ -56,7 +56,7 @@ export class Hub implements ProgramsApi, AttachmentHub {
   /** Called when a program has gone; set once this server begins to stop. */
   #moved: (() => void) | null = null;
 
-  /** @param bytesMax the limit for messages that wait to be sent, and again for those received */
+  /** @param bytesMax the limit of each `Pool`, and of the messenger's inbox */
   constructor(bytesMax: number, deps: MessengerDeps) {
     const { rng, roster, transport } = deps;
     const clock = stoppable(deps.clock);
