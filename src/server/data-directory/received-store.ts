@@ -32,7 +32,7 @@ export const verifyStoreFile: NonNullable<IncomingLocation['verifyStoreFile']> =
 };
 
 function headerIn(path: string): SnapshotHeader | null {
-  const file = openToRead(path);
+  using file = openToRead(path);
   let rows: Snapshot | undefined;
   try {
     rows = new Snapshot(file, () => {});
@@ -41,6 +41,5 @@ function headerIn(path: string): SnapshotHeader | null {
     throw error instanceof WireError ? damageIn(path, error.message) : error;
   } finally {
     rows?.release();
-    file.close();
   }
 }

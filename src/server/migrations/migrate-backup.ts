@@ -45,12 +45,9 @@ function stepFor(file: string): Migration['backup'] {
   try {
     // Reading from a pipe would take bytes away from the reader of backups.
     if (!fs.statSync(file).isFile()) return undefined;
-    const descriptor = fs.openSync(file, 'r');
-    try {
-      fs.readSync(descriptor, preamble);
-    } finally {
-      fs.closeSync(descriptor);
-    }
+    using closing = new DisposableStack();
+    const descriptor = closing.adopt(fs.openSync(file, 'r'), fs.closeSync);
+    fs.readSync(descriptor, preamble);
   } catch {
     // The reader of backups reports a file that cannot be read.
     return undefined;

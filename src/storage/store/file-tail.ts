@@ -27,15 +27,12 @@ export function tailBytesOf(file: LmdbFile): number {
 export function resizeTail(file: LmdbFile, roomBytes: number, growthBytesMax: number): boolean {
   const { fileBytes, usedBytes } = file.sizes();
   const wanted = Math.max(fileBytes, Math.ceil((usedBytes + roomBytes) / pageBytes) * pageBytes);
-  const descriptor = fs.openSync(file.path, 'r+');
-  try {
-    let { size } = fs.fstatSync(descriptor);
-    if (size > wanted) fs.ftruncateSync(descriptor, wanted);
-    for (const end = Math.min(wanted, size + growthBytesMax); size < end;) {
-      size += fs.writeSync(descriptor, zeros, 0, Math.min(zeros.length, end - size), size);
-    }
-    return size >= wanted;
-  } finally {
-    fs.closeSync(descriptor);
+  using closing = new DisposableStack();
+  const descriptor = closing.adopt(fs.openSync(file.path, 'r+'), fs.closeSync);
+  let { size } = fs.fstatSync(descriptor);
+  if (size > wanted) fs.ftruncateSync(descriptor, wanted);
+  for (const end = Math.min(wanted, size + growthBytesMax); size < end;) {
+    size += fs.writeSync(descriptor, zeros, 0, Math.min(zeros.length, end - size), size);
   }
+  return size >= wanted;
 }

@@ -125,7 +125,7 @@ export interface FileOptions {
 }
 
 /** An open file. The threads of one process may open the same file, and then share its map. */
-export class LmdbFile {
+export class LmdbFile implements Disposable {
   readonly path: string;
   /** The symbolic link through which the file was opened; undefined: it was opened by `path`. */
   readonly link: string | undefined;
@@ -174,6 +174,12 @@ export class LmdbFile {
     };
   }
 
+  /** Begins a read transaction with one cursor. Both end when `closing` is disposed. */
+  readUntil(closing: DisposableStack): RawCursor {
+    const transaction = closing.adopt(this.beginRead(), (own) => own.end());
+    return closing.adopt(transaction.cursor(), (own) => own.close());
+  }
+
   /** Runs `change` in a write transaction, and commits it unless it throws. */
   transact(durability: 'sync' | 'no-sync', change: (transaction: RawWriter) => void): void {
     const environment = this.#environment;
@@ -209,6 +215,10 @@ export class LmdbFile {
 
   close(): void {
     this.#environment.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   /** The error for damage in this file. */

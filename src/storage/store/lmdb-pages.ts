@@ -67,12 +67,9 @@ function numberAt(bytes: Buffer, offset: number): number {
 
 /** Returns the newer of the two header pages. @throws StoreDamageError */
 export function readHeader(path: string): Buffer {
-  const descriptor = openSync(path, 'r');
-  try {
-    return newerHeader(path, descriptor, readPages(descriptor, 0, 2));
-  } finally {
-    closeSync(descriptor);
-  }
+  using closing = new DisposableStack();
+  const descriptor = closing.adopt(openSync(path, 'r'), closeSync);
+  return newerHeader(path, descriptor, readPages(descriptor, 0, 2));
 }
 
 /** Makes the two header pages of a file as it was after this transaction. The file's other header
@@ -168,12 +165,9 @@ function* checking(
   run: (check: PageCheck) => Generator<void>,
   headers?: Buffer,
 ): Generator<void> {
-  const descriptor = openSync(path, 'r');
-  try {
-    yield* run(new PageCheck(path, descriptor, headers ?? readPages(descriptor, 0, 2)));
-  } finally {
-    closeSync(descriptor);
-  }
+  using closing = new DisposableStack();
+  const descriptor = closing.adopt(openSync(path, 'r'), closeSync);
+  yield* run(new PageCheck(path, descriptor, headers ?? readPages(descriptor, 0, 2)));
 }
 
 class PageCheck {

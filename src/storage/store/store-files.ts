@@ -189,10 +189,7 @@ export function removeFile(path: string): void {
 
 /** Syncs a directory, so that the names in it are on disk. */
 export function syncDirectory(directory: string): void {
-  const descriptor = fs.openSync(directory, 'r');
-  try {
-    fs.fsyncSync(descriptor);
-  } finally {
-    fs.closeSync(descriptor);
-  }
+  using closing = new DisposableStack();
+  const descriptor = closing.adopt(fs.openSync(directory, 'r'), fs.closeSync);
+  fs.fsyncSync(descriptor);
 }

@@ -75,22 +75,16 @@ function nextPages({ path, bytesMax, headers }: SliceRequest): Slice {
 function records({ addon, path, bytesMax }: SliceRequest, after: string): Slice {
   loadAddon(addon);
   readHeader(path);
-  const file = new LmdbFile(path, { mode: 'unlocked', mapBytes: 1 });
-  const transaction = file.beginRead();
-  const cursor = new RecordCursor(transaction.cursor());
-  try {
-    const totals = readTotals(cursor, file.lastTransaction);
-    const tally = { count: 0, sum: 0 };
-    const { bytes, last } = walkRecords(cursor, after, bytesMax, () => {
-      addTo(tally, 1, cursor.checksum);
-      // Stepping through the leaves does not use the keys of the B-tree's inner pages. Without this
-      // lookup, damage to those keys would go unnoticed.
-      if (!cursor.raw.has(cursor.key)) throw file.damage('a search misses a record');
-    });
-    return { bytes, isLast: last === null, records: { tally, last: last ?? after, totals } };
-  } finally {
-    cursor.raw.close();
-    transaction.end();
-    file.close();
-  }
+  using file = new LmdbFile(path, { mode: 'unlocked', mapBytes: 1 });
+  using closing = new DisposableStack();
+  const cursor = new RecordCursor(file.readUntil(closing));
+  const totals = readTotals(cursor, file.lastTransaction);
+  const tally = { count: 0, sum: 0 };
+  const { bytes, last } = walkRecords(cursor, after, bytesMax, () => {
+    addTo(tally, 1, cursor.checksum);
+    // Stepping through the leaves does not use the keys of the B-tree's inner pages. Without this
+    // lookup, damage to those keys would go unnoticed.
+    if (!cursor.raw.has(cursor.key)) throw file.damage('a search misses a record');
+  });
+  return { bytes, isLast: last === null, records: { tally, last: last ?? after, totals } };
 }

@@ -197,21 +197,17 @@ export function judgeWrites(directory: string, times: readonly number[]): Findin
 /** The time that each write takes to reach the disk, milliseconds. */
 async function measureWrites(name: string): Promise<readonly number[]> {
   const times: number[] = [];
-  const file = await fs.open(name, 'wx');
-  try {
-    // The open file is unlinked at once, so that no file stays behind if this process is killed.
-    await fs.unlink(name);
-    const giveUpAt = performance.now() + writingMillisMax;
-    for (let at = 0; at < writesWanted && performance.now() < giveUpAt; at++) {
-      const begun = performance.now();
-      await file.write(Buffer.alloc(writeBytes, at), 0, writeBytes, at * writeBytes);
-      await file.datasync();
-      times.push(performance.now() - begun);
-    }
-    return times;
-  } finally {
-    await file.close();
+  await using file = await fs.open(name, 'wx');
+  // The open file is unlinked at once, so that no file stays behind if this process is killed.
+  await fs.unlink(name);
+  const giveUpAt = performance.now() + writingMillisMax;
+  for (let at = 0; at < writesWanted && performance.now() < giveUpAt; at++) {
+    const begun = performance.now();
+    await file.write(Buffer.alloc(writeBytes, at), 0, writeBytes, at * writeBytes);
+    await file.datasync();
+    times.push(performance.now() - begun);
   }
+  return times;
 }
 
 /** The directory, or its nearest parent that exists. */

@@ -71,31 +71,27 @@ export async function convertStore(
   const path = currentFile(from);
   if (path === null) return;
   loadAddon(addonPath());
-  const old = openToRead(path);
-  try {
-    const { usedBytes } = old.sizes();
-    // The pages are checked, the records copied, and the copy is read back.
-    const total = 3 * usedBytes;
-    let done = 0;
-    const moved = (bytes: number): void => {
-      done += bytes;
-      progress(Math.min(done, total), total);
-    };
-    // LMDB may crash on a damaged page.
-    await checkAllPages(path, moved);
-    if (!hasLongValues(old)) return;
-    // A page is about half full at least. With less room than that, an attempt would only take the
-    // last space from other programs.
-    if (freeBytesAt(dirname(to)) < usedBytes / 2) throw noRoom(path, usedBytes);
-    await copyStore(old, to, moved).catch((error: unknown) => {
-      // LMDB may report a write that has filled the disk as EIO.
-      const failure = storeError(error);
-      const isFull = failure.code === 'EIO' && freeBytesAt(dirname(to)) < 2 * sliceBytes;
-      throw isFull || isOutOfSpace(failure) ? noRoom(path, usedBytes) : error;
-    });
-  } finally {
-    old.close();
-  }
+  using old = openToRead(path);
+  const { usedBytes } = old.sizes();
+  // The pages are checked, the records copied, and the copy is read back.
+  const total = 3 * usedBytes;
+  let done = 0;
+  const moved = (bytes: number): void => {
+    done += bytes;
+    progress(Math.min(done, total), total);
+  };
+  // LMDB may crash on a damaged page.
+  await checkAllPages(path, moved);
+  if (!hasLongValues(old)) return;
+  // A page is about half full at least. With less room than that, an attempt would only take the
+  // last space from other programs.
+  if (freeBytesAt(dirname(to)) < usedBytes / 2) throw noRoom(path, usedBytes);
+  await copyStore(old, to, moved).catch((error: unknown) => {
+    // LMDB may report a write that has filled the disk as EIO.
+    const failure = storeError(error);
+    const isFull = failure.code === 'EIO' && freeBytesAt(dirname(to)) < 2 * sliceBytes;
+    throw isFull || isOutOfSpace(failure) ? noRoom(path, usedBytes) : error;
+  });
 }
 
 async function copyStore(old: LmdbFile, directory: string, moved: Moved): Promise<void> {
@@ -124,13 +120,9 @@ async function copyStore(old: LmdbFile, directory: string, moved: Moved): Promis
 
 async function verifyCopy(path: string, digest: string, moved: Moved): Promise<void> {
   await checkAllPages(path, () => {});
-  const file = openToRead(path);
-  try {
-    const found = await readRecords(file, RecordCursor, moved, () => {});
-    if (found !== digest) throw file.damage('it has other records than the old store');
-  } finally {
-    file.close();
-  }
+  using file = openToRead(path);
+  const found = await readRecords(file, RecordCursor, moved, () => {});
+  if (found !== digest) throw file.damage('it has other records than the old store');
 }
 
 /** Verifies all records of a file, and passes them to `take`, a slice at a time.
@@ -141,30 +133,25 @@ async function readRecords(
   moved: Moved,
   take: (records: readonly (readonly [string, Uint8Array])[], nextNode: number) => void,
 ): Promise<string> {
-  const transaction = file.beginRead();
-  const cursor = new Cursor(transaction.cursor());
-  try {
-    const totals = readTotals(cursor, file.lastTransaction);
-    const hash = createHash('sha256').update(`${totals.nextNode}`);
-    const tally = { count: 0, sum: 0 };
-    for (let after: string | null = totalsKey; after !== null; await nextTurn()) {
-      const records: [string, Uint8Array][] = [];
-      const { bytes, last } = walkRecords(cursor, after, sliceBytes, (value) => {
-        const { key, checksum } = cursor;
-        addTo(tally, 1, checksum);
-        hash.update(` ${key.length} ${value.length} ${key}`, 'latin1').update(value);
-        records.push([key, value]);
-      });
-      take(records, totals.nextNode);
-      moved(bytes);
-      after = last;
-    }
-    if (!isSameTally(tally, totals)) throw file.damage('records are out of date');
-    return hash.digest('hex');
-  } finally {
-    cursor.raw.close();
-    transaction.end();
+  using closing = new DisposableStack();
+  const cursor = new Cursor(file.readUntil(closing));
+  const totals = readTotals(cursor, file.lastTransaction);
+  const hash = createHash('sha256').update(`${totals.nextNode}`);
+  const tally = { count: 0, sum: 0 };
+  for (let after: string | null = totalsKey; after !== null; await nextTurn()) {
+    const records: [string, Uint8Array][] = [];
+    const { bytes, last } = walkRecords(cursor, after, sliceBytes, (value) => {
+      const { key, checksum } = cursor;
+      addTo(tally, 1, checksum);
+      hash.update(` ${key.length} ${value.length} ${key}`, 'latin1').update(value);
+      records.push([key, value]);
+    });
+    take(records, totals.nextNode);
+    moved(bytes);
+    after = last;
   }
+  if (!isSameTally(tally, totals)) throw file.damage('records are out of date');
+  return hash.digest('hex');
 }
 
 async function checkAllPages(path: string, moved: Moved): Promise<void> {
@@ -177,14 +164,8 @@ async function checkAllPages(path: string, moved: Moved): Promise<void> {
 }
 
 function hasLongValues(file: LmdbFile): boolean {
-  const transaction = file.beginRead();
-  const cursor = transaction.cursor();
-  try {
-    return cursor.seek(longValuePrefix) !== totalsKey;
-  } finally {
-    cursor.close();
-    transaction.end();
-  }
+  using closing = new DisposableStack();
+  return file.readUntil(closing).seek(longValuePrefix) !== totalsKey;
 }
 
 function noRoom(path: string, usedBytes: number): Error {
