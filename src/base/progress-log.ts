@@ -3,8 +3,7 @@
  * nothing for shorter work. So an operator sees that the server is not stuck.
  */
 
-import type { Clock } from './clock.ts';
-import type { Log } from './log.ts';
+import type { BaseDeps } from './base-deps.ts';
 
 /** Time before the first line, and between lines, milliseconds. */
 const reportEveryMillis = 2000;
@@ -12,11 +11,11 @@ const reportEveryMillis = 2000;
 /** Logs the progress of one piece of work. */
 export class ProgressLog {
   readonly #event: string;
-  readonly #deps: { readonly clock: Clock; readonly log: Log };
+  readonly #deps: BaseDeps;
   #reportedAt: number;
 
   /** @param event the log message, which names the work. */
-  constructor(event: string, deps: { readonly clock: Clock; readonly log: Log }) {
+  constructor(event: string, deps: BaseDeps) {
     this.#event = event;
     this.#deps = deps;
     this.#reportedAt = deps.clock.monotonicMillis();

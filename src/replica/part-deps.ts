@@ -3,8 +3,7 @@
  * uses with `PartDeps`, and adds its own.
  */
 
-import type { Clock } from '../base/clock.ts';
-import type { Log } from '../base/log.ts';
+import type { BaseDeps } from '../base/base-deps.ts';
 import type { RaftCore } from '../raft/core.ts';
 import type { Reply } from '../state/commands/commands.ts';
 import type { Outcome } from './api.ts';
@@ -16,9 +15,7 @@ export interface DiskSpace {
   readonly freeBytes: number;
 }
 
-interface SharedDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+interface SharedDeps extends BaseDeps {
   readonly refs: Refs;
   readonly core: Pick<RaftCore, 'status'>;
   readonly driver: Pick<Driver, 'input'>;

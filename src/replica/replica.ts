@@ -9,10 +9,9 @@
  * and the next `Replica` reads them.
  */
 
-import type { Clock } from '../base/clock.ts';
+import type { BaseDeps } from '../base/base-deps.ts';
 import type { ErrorInfo } from '../base/errors.ts';
 import { leasesMax } from '../base/limits.ts';
-import type { Log } from '../base/log.ts';
 import type { Usage } from '../base/metrics/usage.ts';
 import type { Rng } from '../base/rng.ts';
 import { RaftCore, type RaftOptions } from '../raft/core.ts';
@@ -80,10 +79,9 @@ export interface ReplicaOptions extends MemberSnapshotsOptions {
 }
 
 export interface ReplicaDeps<Changes extends MembershipChanges = MembershipChanges>
-  extends Pick<ApplierDeps, 'meters'>,
+  extends BaseDeps,
+    Pick<ApplierDeps, 'meters'>,
     Pick<StateQuotaDeps, 'diskSpace'> {
-  readonly clock: Clock;
-  readonly log: Log;
   readonly rng: Rng;
   readonly refs: Refs;
   readonly transport: Transport;

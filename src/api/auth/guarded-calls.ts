@@ -10,7 +10,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { ErrorInfo } from '../../base/errors.ts';
+import { type ErrorInfo, unlessThrown } from '../../base/errors.ts';
 import { withPriority } from '../../proto/client/priority.ts';
 import { catchFailure, type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
 import { EncodeError, type MessageType } from '../../proto/protobuf.ts';
@@ -366,13 +366,9 @@ class GuardedCall implements Call<never>, Admission {
   #targetOf(request: never): ReturnType<typeof mainRangeOf> {
     const [rule, auth] = [this.#rule, this.#auth];
     if (typeof rule === 'string' || auth === undefined) return undefined;
-    try {
-      return mainRangeOf(rule(request, this.principal.caller, auth));
-    } catch {
-      // The rule throws for an invalid request, which the client has got an error for. It has no
-      // target.
-      return undefined;
-    }
+    // The rule throws for an invalid request, which the client has got an error for. It has no
+    // target.
+    return unlessThrown(() => mainRangeOf(rule(request, this.principal.caller, auth))) ?? undefined;
   }
 
   /** Records the end of the call in the statistics of its client. Further calls have no effect. */

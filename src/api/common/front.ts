@@ -4,8 +4,18 @@
  * eviction.
  */
 
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Meters } from '../../base/metrics/meters.ts';
 import type { UsageSource } from '../../base/metrics/usage.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+
+/** What the server gives to each front end that has no authorizer of its own. */
+export interface FrontDeps extends BaseDeps {
+  readonly meters: Meters;
+  /** Returns the authorizer of the replica that serves clients; null: no replica does now. */
+  readonly authorizer: () => Authorizer | null;
+}
 
 /** A front end: the part of a server that serves one protocol to clients. */
 export interface Front extends Partial<UsageSource> {

@@ -15,9 +15,8 @@
  * Also tells clients when their choice of a server may be outdated, so that they need not poll.
  */
 
-import type { Clock } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
@@ -71,10 +70,8 @@ export interface RedirectedClient {
   goAway(error: ErrorInfo, addresses: readonly string[], close: boolean): void;
 }
 
-export interface RedirectsDeps {
+export interface RedirectsDeps extends BaseDeps {
   readonly replica: ReplicaApi;
-  readonly clock: Clock;
-  readonly log: Log;
   /** How long this server may have no leader before it sends its clients away, milliseconds. */
   readonly leaderlessMillisMax: number;
 }

@@ -11,8 +11,7 @@
 import type { Timer } from '../../base/clock.ts';
 import type { KeyRange } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { WatchRow } from '../../proto/client/client-messages.ts';
-import { watchedBytes } from '../../proto/client/client-messages.ts';
+import { type WatchRow, watchedBytes } from '../../proto/client/client-messages.ts';
 import {
   type Event,
   type WatchCreateRequest,

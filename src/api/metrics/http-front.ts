@@ -13,20 +13,17 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { assert } from '../../base/assert.ts';
-import type { Clock } from '../../base/clock.ts';
 import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.ts';
 import { type ErrorInfo, invalidInput } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
-import type { Meters } from '../../base/metrics/meters.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
 import { type ClientPath, isForwarded } from '../../proto/client/client-path.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
 import { action, toRead } from '../../state/commands/auth-commands.ts';
 import { listenAt } from '../../transport/network/listen.ts';
-import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.ts';
+import { type Credentials, Principal } from '../auth/authorizer.ts';
 import { type HostRules, validateHost } from '../auth/foreign-page.ts';
 import { type Page as ApiPage, statusFor } from '../common/api.ts';
-import type { Front } from '../common/front.ts';
+import type { Front, FrontDeps } from '../common/front.ts';
 import { countShards } from './shard-counts.ts';
 
 /** The most open connections to the port for monitoring. */
@@ -73,7 +70,7 @@ export interface MetricsTls {
   clientOf(socket: Socket): ClientPath;
 }
 
-export interface HttpFrontDeps extends HostRules {
+export interface HttpFrontDeps extends FrontDeps, HostRules {
   /** TLS for the port for monitoring. @default the port has no TLS */
   readonly tls?: MetricsTls;
   /** Addresses that do not use `tls`. @default none */
@@ -85,11 +82,6 @@ export interface HttpFrontDeps extends HostRules {
   ) => void;
   /** Whether a socket leads to a program of this machine. */
   readonly staysOnThisHost: (socket: Socket) => boolean;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly meters: Meters;
-  /** Returns the authorizer of the replica that serves clients; null: no replica does now. */
-  readonly authorizer: () => Authorizer | null;
   /** Answers one of etcd's health checks as the ports for clients would; undefined: there is no
    * such check now. */
   readonly healthPage: (path: string, query: URLSearchParams) => ApiPage | undefined;

@@ -4,10 +4,8 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import type { Meters } from '../../base/metrics/meters.ts';
 import type { ClientMemory } from '../admission/client-memory.ts';
-import type { Authorizer } from '../auth/authorizer.ts';
+import type { FrontDeps } from '../common/front.ts';
 import type { AuthenticationDeps } from './authentication.ts';
 
 /** The settings for serving ZooKeeper's clients. */
@@ -20,13 +18,8 @@ export interface ZooKeeperSettings {
   readonly connectionsMax: number;
 }
 
-export interface ZooKeeperDeps extends AuthenticationDeps {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly meters: Meters;
+export interface ZooKeeperDeps extends FrontDeps, AuthenticationDeps {
   readonly memory: ClientMemory;
-  /** Returns the authorizer of the current replica; null while there is no replica. */
-  readonly authorizer: () => Authorizer | null;
   /** Lines for the four-letter words `conf`, `envi` and `mntr` that only the server knows. */
   readonly describe: (word: 'conf' | 'envi' | 'mntr') => Readonly<Record<string, string | number>>;
 }

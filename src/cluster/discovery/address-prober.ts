@@ -178,8 +178,7 @@ export class AddressProber {
     const now = this.#deps.clock.monotonicMillis();
     const targets = [...new Set(addresses)].map((address) => {
       const fresh: Target = { sinceMillis: now - redialMillis, isDialling: false };
-      const target = this.#targets.get(address) ?? fresh;
-      this.#targets.set(address, target);
+      const target = this.#targets.getOrInsert(address, fresh);
       return [address, target] as const;
     });
     return targets

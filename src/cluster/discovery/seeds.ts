@@ -7,8 +7,7 @@
  */
 
 import { Backoff } from '../../base/backoff.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 
 /** How long a source of seed addresses may take to answer, milliseconds. The command-line tools of
@@ -34,10 +33,8 @@ export interface SeedSource {
   ask(giveUp: AbortSignal): Promise<readonly string[]>;
 }
 
-export interface SeedsDeps {
+export interface SeedsDeps extends BaseDeps {
   readonly sources: readonly SeedSource[];
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** The addresses at which a server looks for its cluster: fixed addresses, and those from

@@ -7,8 +7,8 @@
  * (Lifeguard's buddy system).
  */
 
+import type { BaseDeps } from '../../base/base-deps.ts';
 import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
 import type { Rng } from '../../base/rng.ts';
 import { hashOf } from '../../replica/links/probe-topology.ts';
 import {
@@ -118,9 +118,7 @@ export class GossipSender {
 /** How often suspicions are checked for their timeout, while there are any, milliseconds. */
 const expireMillis = 50;
 
-export interface UpdatesDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface UpdatesDeps extends BaseDeps {
   readonly self: PeerId;
   readonly own: OwnRecord;
   readonly liveness: Liveness;

@@ -10,9 +10,9 @@
  * per second does not depend on the number of servers.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Timer } from '../../base/clock.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import type { Log } from '../../base/log.ts';
 import type { DiskFitness } from '../../proto/client/problems.ts';
 import { addressesForRemote } from '../../proto/client/remote-view.ts';
 import type { Tags } from '../../proto/client/tags.ts';
@@ -62,9 +62,7 @@ type GossipSelf = Pick<
   | 'leavesOnStop'
 >;
 
-export interface GossipDeps extends GossipPorts {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface GossipDeps extends BaseDeps, GossipPorts {
   readonly transport: Pick<
     Transport,
     'self' | 'addresses' | 'isLinked' | 'roundTripMillis' | 'send' | 'publish'

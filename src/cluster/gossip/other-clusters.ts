@@ -8,8 +8,7 @@
  * such a server is announced or answers. At most `clustersMax` are listed: the clusters met first.
  */
 
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import { KeyedTokenBucket } from '../../base/token-bucket.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import { secondClusterWarning } from '../../proto/client/cluster-advice.ts';
@@ -43,9 +42,7 @@ const dialRate = { burst: 16, perSecond: 2 };
 /** What a server reports about itself, in a handshake or a record. */
 type MetServer = Pick<Handshake, 'clusterName' | 'clusterId' | 'name' | 'addresses' | 'mayGiveUp'>;
 
-export interface OtherClustersDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface OtherClustersDeps extends BaseDeps {
   readonly self: () => Pick<Handshake, 'clusterName' | 'clusterId' | 'mayGiveUp'>;
 }
 

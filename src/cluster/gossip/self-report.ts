@@ -4,8 +4,8 @@
  * signed record to every server.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Timer } from '../../base/clock.ts';
 import type { DiskFitness } from '../../proto/client/problems.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { ScrubReport } from '../../replica/health/scrub-report.ts';
@@ -30,9 +30,7 @@ const roundTripSamples = 30;
  * milliseconds. */
 const changeMin = { share: 0.2, millis: 4 } as const;
 
-export interface SelfReportDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface SelfReportDeps extends BaseDeps {
   readonly gossip: Pick<Gossip, 'disk' | 'updateRecord'> & {
     readonly clock: Pick<Gossip['clock'], 'look'>;
   };

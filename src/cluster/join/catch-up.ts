@@ -4,6 +4,7 @@
  * log. It logs at most one line a second.
  */
 
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Index } from '../../raft/types.ts';
@@ -30,7 +31,7 @@ export class CatchUp {
    * @param target the log index to reach: the leader's last index at the join, or this server's own
    * last index at its start
    */
-  constructor(who: keyof typeof texts, target: Index, deps: { clock: Clock; log: Log }) {
+  constructor(who: keyof typeof texts, target: Index, deps: BaseDeps) {
     this.#texts = texts[who];
     this.#target = target;
     this.#clock = deps.clock;

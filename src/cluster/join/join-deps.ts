@@ -2,8 +2,7 @@
  * What the parts that look for servers and clusters need of their server.
  */
 
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import type { Greeting, Keys, Neighbour } from '../../transport/messages/greeting.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -13,12 +12,10 @@ import type { ControlRequests, SendControl } from '../operator/control-requests.
 
 /** The dependencies that the searches for servers and clusters share. Each search picks the fields
  * that it uses. */
-export interface JoinDeps {
+export interface JoinDeps extends BaseDeps {
   readonly transport: Transport;
   readonly peers: Peers;
   readonly prober: AddressProber;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly send: SendControl;
   readonly requests: Pick<ControlRequests, 'ask'>;
   readonly fatal: (reason: string) => void;

@@ -8,8 +8,8 @@
  * needs it. Source: docs/adr/0010.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Timer } from '../../base/clock.ts';
 import { isVoter, voteResult } from '../../raft/configuration/quorum.ts';
 import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -30,9 +30,7 @@ const electionMillisMax = 30_000;
 /** The pause between two questions to the leader, milliseconds: about the time of one step. */
 const askEveryMillis = 10;
 
-export interface OrderlyStopDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface OrderlyStopDeps extends BaseDeps {
   readonly transport: Pick<Transport, 'self' | 'isLinked'>;
   readonly gossip: Pick<Gossip, 'record' | 'announceStop'>;
   readonly control: Pick<Control, 'askToStop'>;

@@ -7,17 +7,15 @@
  * member ids (identity is on disk before the first vote or append reply).
  */
 
-import type { Clock } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import type { Rng } from '../../base/rng.ts';
 import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.ts';
 import type { Tags } from '../../proto/client/tags.ts';
 import { verdictOf } from '../../proto/client/verdict.ts';
-import type { Configuration, Index, Membership } from '../../raft/types.ts';
-import { noMember } from '../../raft/types.ts';
+import { type Configuration, type Index, type Membership, noMember } from '../../raft/types.ts';
 import type { Outcome, ReplicaApi } from '../../replica/api.ts';
 import { handleStoreError } from '../../replica/checkpoints/guarded-store.ts';
 import { type Driver, Refs } from '../../replica/consensus/driver.ts';
@@ -114,12 +112,11 @@ export interface ClusterNodeOptions extends Omit<ClusterFormationOptions, 'seeds
 }
 
 export interface ClusterNodeDeps
-  extends Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace'>,
+  extends BaseDeps,
+    Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace'>,
     Pick<ClusterFormationDeps, 'create' | 'startOver' | 'secrets'>,
     Pick<ControlDeps, 'validateNewcomer'>,
     Pick<UnusedClusterDeps, 'gaveUp'> {
-  readonly clock: Clock;
-  readonly log: Log;
   readonly rng: Rng;
   readonly transport: Transport;
   readonly directory: DataDirectory;

@@ -11,7 +11,7 @@ import { type Authorizer, Principal, wrongPassword } from '../../api/auth/author
 import { validateOrigin } from '../../api/auth/foreign-page.ts';
 import { serviceOf } from '../../api/auth/guarded-calls.ts';
 import type { LoginResult } from '../../api/auth/logins.ts';
-import type { Front } from '../../api/common/front.ts';
+import type { Front, FrontDeps } from '../../api/common/front.ts';
 import type { Call, Service, UnaryMethod } from '../../api/grpc/methods.ts';
 import { type Exchange, isForConsole } from '../../api/http/http-exchange.ts';
 import { answerJson, type JsonGatewayDeps, sendError } from '../../api/http/json-gateway.ts';
@@ -25,11 +25,9 @@ import {
 } from '../../api/quorate/calls.ts';
 import { browsing, errorOf } from '../../api/quorate/methods/browsing.ts';
 import { memberCall } from '../../api/quorate/methods/member-calls.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { Timer } from '../../base/clock.ts';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
 import { loginBytesMax } from '../../base/limits.ts';
-import type { Log } from '../../base/log.ts';
-import type { Meters } from '../../base/metrics/meters.ts';
 import {
   ConsoleDefinition,
   type Ticket,
@@ -74,17 +72,12 @@ type Session = { readonly token: string | null };
 /** The connection of a request to the console, with the ticket of its session. */
 type ConsoleClient = Exchange['client'] & { readonly ticket: string };
 
-export interface ConsoleFrontDeps {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly meters: Meters;
+export interface ConsoleFrontDeps extends FrontDeps {
   readonly timeline: Timeline;
   /** The setting `console`: `off`, `read` or `write`. */
   readonly mode: string;
   readonly hasSecret: boolean;
   readonly hasTls: boolean;
-  /** Returns the authorizer of the running replica; null: the server serves no clients now. */
-  readonly authorizer: () => Authorizer | null;
   /** The files of the page, by path. */
   readonly files: () => Promise<ReadonlyMap<string, PageFile>>;
   readonly backup: SaveBackup;

@@ -13,8 +13,8 @@ import { type Call, isFull, type UnaryMethod } from '../../api/grpc/methods.ts';
 import { badRequest, failure } from '../../api/quorate/calls.ts';
 import { errorOf } from '../../api/quorate/methods/browsing.ts';
 import { Slices } from '../../api/quorate/methods/slices.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Timer } from '../../base/clock.ts';
 import { type Query, Update } from '../../proto/generated/quorate/console/v1/console.ts';
 import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
 import { encode, type Writable } from '../../proto/protobuf.ts';
@@ -60,9 +60,7 @@ const timed: ReadonlySet<string> = new Set([
   'top',
 ]);
 
-export interface EventStreamsDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface EventStreamsDeps extends BaseDeps {
   /** Returns a text that changes whenever a log entry is applied or the load is sampled. */
   readonly stamp: () => string;
 }

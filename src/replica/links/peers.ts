@@ -7,7 +7,8 @@
  * or incarnation than in a committed configuration.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Timer } from '../../base/clock.ts';
 import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import {
   formatAddress,
@@ -17,7 +18,6 @@ import {
   parseAddress,
   portOf,
 } from '../../base/encoding/addresses.ts';
-import type { Log } from '../../base/log.ts';
 import { addressesForRemote } from '../../proto/client/remote-view.ts';
 import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.ts';
 import type { RestoredReport } from '../../transport/messages/handshake.ts';
@@ -68,10 +68,8 @@ export interface SelfIdentity
   readonly machineVersion: number;
 }
 
-export interface PeersDeps {
+export interface PeersDeps extends BaseDeps {
   readonly transport: Transport;
-  readonly clock: Clock;
-  readonly log: Log;
   /**
    * Saves the address book for the next start; errors are ignored. Peers in use come first, because
    * a server that must join again asks only the first peers in the book.

@@ -13,8 +13,11 @@ import { assert } from '../../base/assert.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Lane } from '../../base/scheduler.ts';
 import { type ByteText, byteText } from '../../base/text/byte-text.ts';
-import type { WatchRequest, WatchRow } from '../../proto/client/client-messages.ts';
-import { watchedBytes } from '../../proto/client/client-messages.ts';
+import {
+  type WatchRequest,
+  type WatchRow,
+  watchedBytes,
+} from '../../proto/client/client-messages.ts';
 import { type KeyChange, originOf } from '../../state/keys/key-history.ts';
 import type { KeyReader } from '../../state/keys/key-reader.ts';
 import type { KeySpan } from '../../state/keys/key-span.ts';

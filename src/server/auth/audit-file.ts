@@ -7,9 +7,9 @@
  */
 
 import { appendFile } from 'node:fs/promises';
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Timer } from '../../base/clock.ts';
 import { invalidInput } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
 import { printable } from '../../base/text/one-line.ts';
 
@@ -21,9 +21,7 @@ const retryMillis = 1000;
 /** The default limit for audit lines that wait in memory, characters: about 100,000 lines. */
 const waitingCharsDefault = 16 * 1024 * 1024;
 
-export interface AuditFileDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface AuditFileDeps extends BaseDeps {
   /** Most characters of audit lines that may wait in memory. @default `waitingCharsDefault` */
   readonly waitingCharsMax?: number;
 }

@@ -12,7 +12,7 @@ import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import { isLoopbackHost, portOf } from '../../base/encoding/addresses.ts';
-import { invalidInput } from '../../base/errors.ts';
+import { invalidInput, unlessThrown } from '../../base/errors.ts';
 import { type Log, silentLog } from '../../base/log.ts';
 import { backgroundClock } from '../../base/node-clock.ts';
 import { type Owner, SocketOwners } from '../../transport/network/socket-owners.ts';
@@ -170,9 +170,5 @@ export async function tellsOwners({ owners } = thisSystem()): Promise<boolean> {
 }
 
 function textOf(path: string): string | null {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => readFileSync(path, 'latin1'));
 }

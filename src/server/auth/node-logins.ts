@@ -6,6 +6,7 @@
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Claims, LoginOptions } from '../../api/auth/logins.ts';
+import { unlessThrown } from '../../base/errors.ts';
 import { tokenKeyBytes } from '../../base/limits.ts';
 import type { ServerConfig } from '../settings/config.ts';
 import { BcryptThread } from './bcrypt-thread.ts';
@@ -49,11 +50,8 @@ function read(token: string, key: Uint8Array | null): Claims | null {
     const [given, right] = [Buffer.from(token), Buffer.from(signed(payload, key))];
     if (given.length !== right.length || !timingSafeEqual(given, right)) return null;
   }
-  try {
-    const { username, iss, exp, index } = JSON.parse(Buffer.from(payload, 'base64url').toString());
-    const types = [username, iss, exp, index].map((claim) => typeof claim).join();
-    return types === 'string,string,number,number' ? { username, iss, exp, index } : null;
-  } catch {
-    return null;
-  }
+  const claims = unlessThrown(() => JSON.parse(Buffer.from(payload, 'base64url').toString()));
+  const { username, iss, exp, index } = claims ?? {};
+  const types = [username, iss, exp, index].map((claim) => typeof claim).join();
+  return types === 'string,string,number,number' ? { username, iss, exp, index } : null;
 }

@@ -11,9 +11,8 @@
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Attempt } from '../../api/auth/logins.ts';
-import type { Clock } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import type { Rate } from '../../base/token-bucket.ts';
 import type { Outcome } from '../../replica/api.ts';
 import { FairQueue } from '../../transport/port/fair-queue.ts';
@@ -48,9 +47,7 @@ const tooManyFailures: ErrorInfo = {
   message: 'too many wrong passwords: try again in a few seconds',
 };
 
-export interface PasswordsDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface PasswordsDeps extends BaseDeps {
   readonly thread: Pick<BcryptThread, 'hash'>;
 }
 

@@ -13,11 +13,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import * as path from 'node:path';
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
+import type { Timer } from '../../base/clock.ts';
 import { backupErrorBytesMax } from '../../base/encoding/text-limits.ts';
 import { unlessThrown } from '../../base/errors.ts';
 import { futureBackupMillisMax } from '../../base/limits.ts';
-import type { Log } from '../../base/log.ts';
 import { nodeClock } from '../../base/node-clock.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
@@ -59,9 +59,7 @@ const unshared =
   "another server's backups are not in this server's store: they are lost, or backup-to is not " +
   'one place that all servers share';
 
-export interface BackupsDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface BackupsDeps extends BaseDeps {
   readonly status: () => ClusterStatus;
   /** The `backupAt` that each other member with backups gossips. */
   readonly othersTimes: () => readonly number[];

@@ -9,8 +9,7 @@
  */
 
 import { open } from 'node:fs/promises';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { RowChanges, Store, StoreError } from '../../base/store.ts';
 import { mebibyte } from '../../base/text/units.ts';
 import type { FrameSource } from '../../storage/snapshots/snapshot-reader.ts';
@@ -25,9 +24,7 @@ const loadedShareMin = 1 / 8;
 const sliceBytes = mebibyte;
 
 /** Dependencies of `ConsumedSnapshot`. */
-export interface ConsumedSnapshotDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface ConsumedSnapshotDeps extends BaseDeps {
   /** Ends a wait for space. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -96,20 +93,16 @@ export class ConsumedSnapshot {
     const shift = this.#readBytes - this.#droppedBytes;
     const restBytes = this.#size - this.#readBytes;
     if (shift === 0) return;
-    const file = await open(this.#path, 'r+');
-    try {
-      const slice = new Uint8Array(sliceBytes);
-      for (let at = 0; at < restBytes;) {
-        const { bytesRead } = await file.read(slice, 0, sliceBytes, shift + at);
-        if (bytesRead === 0) throw toThrow({ code: 'EIO', message: `${this.#path}: cut short` });
-        // Where overwriting needs space, each slice waits: a move cannot begin again either.
-        const write = () => file.write(slice, 0, bytesRead, at);
-        at += (await whenSpace(write, this.#deps, this.#deps.signal)).bytesWritten;
-      }
-      this.#droppedBytes = this.#readBytes;
-      await file.truncate(restBytes);
-    } finally {
-      await file.close();
+    await using file = await open(this.#path, 'r+');
+    const slice = new Uint8Array(sliceBytes);
+    for (let at = 0; at < restBytes;) {
+      const { bytesRead } = await file.read(slice, 0, sliceBytes, shift + at);
+      if (bytesRead === 0) throw toThrow({ code: 'EIO', message: `${this.#path}: cut short` });
+      // Where overwriting needs space, each slice waits: a move cannot begin again either.
+      const write = () => file.write(slice, 0, bytesRead, at);
+      at += (await whenSpace(write, this.#deps, this.#deps.signal)).bytesWritten;
     }
+    this.#droppedBytes = this.#readBytes;
+    await file.truncate(restBytes);
   }
 }

@@ -13,8 +13,7 @@
  * other server could send false ones.
  */
 
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import type { CopyNotice, PeerId } from '../../transport/transport.ts';
 
@@ -25,9 +24,7 @@ const againMillis = 10_000;
  * each time it starts. */
 const warnEveryMillis = 60_000;
 
-export interface CopyAlarmDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface CopyAlarmDeps extends BaseDeps {
   /** Returns the cluster's status as this process sees it. */
   readonly status: () => ClusterStatus;
   /** Requests the status of the server at an address. Rejects if that does not answer in time. */

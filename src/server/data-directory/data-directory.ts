@@ -17,10 +17,10 @@
 
 import * as fs from 'node:fs';
 import { assert } from '../../base/assert.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.ts';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import { isVoter } from '../../raft/configuration/quorum.ts';
@@ -84,9 +84,7 @@ export interface DirectoryOptions {
   readonly segmentBytesMax?: number;
 }
 
-export interface DirectoryDeps extends Pick<WalDeps, 'meters'> {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface DirectoryDeps extends BaseDeps, Pick<WalDeps, 'meters'> {
   /** Called when the log could not be written. It must end the process at once. */
   readonly fatal: (reason: string) => void;
   /** Rejects if the server must not start on the directory. It runs before a migration, so that the

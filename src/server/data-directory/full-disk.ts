@@ -6,8 +6,7 @@
  */
 
 import * as fs from 'node:fs';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.ts';
 import { SpaceWaiter } from '../../replica/health/space-waiter.ts';
 import { type DiskError, isOutOfSpace, type Step } from '../../storage/disk/disk.ts';
@@ -86,7 +85,7 @@ export function shortageIn(error: unknown): DiskError | null {
  * @param giveUp ends the wait, with the last error */
 export function whenSpace<T>(
   work: () => Promise<T>,
-  deps: { readonly clock: Clock; readonly log: Log },
+  deps: BaseDeps,
   giveUp?: AbortSignal,
 ): Promise<T> {
   return new Promise((resolve) => {

@@ -12,6 +12,7 @@
  * since the others may still be starting, and can be stopped at any time.
  */
 
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Clock } from '../../base/clock.ts';
 import { hasCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -32,9 +33,7 @@ const pauseMillis = 1000;
 /** How often to log what the server waits for, milliseconds. */
 const reportMillis = 60_000;
 
-export interface RepairDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface RepairDeps extends BaseDeps {
   /** The addresses at which other members may be reached. */
   readonly seeds: Seeds;
   /** Requests the status of a server, after a majority has confirmed its leader. Rejects on a

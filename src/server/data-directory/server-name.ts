@@ -8,6 +8,7 @@
 
 import { hostname } from 'node:os';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import type { Membership } from '../../raft/types.ts';
 import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.ts';
 import { attempted } from '../../storage/disk/disk-errors.ts';
 import { newestConfiguration } from '../../storage/log/log-store.ts';
@@ -55,9 +56,12 @@ async function nameAmongMembers(path: string, identity: Identity): Promise<strin
     );
     return signed?.record.bootstrapMembers.find((one) => one.incarnation === incarnation)?.name;
   }
+  return (await membersInLog(path, owner))?.find(({ id }) => id === owner.memberId)?.name;
+}
+
+/** The members in the newest configuration of a stopped server's log; null: it cannot be read. */
+export async function membersInLog(path: string, owner: Membership) {
   const unheard = { found() {}, read() {} };
   const log = await checkLog({ ...directoryAt(`${path}/log`), owner }, unheard).catch(() => null);
-  if (log === null) return undefined;
-  return newestConfiguration(log).configuration.members.find(({ id }) => id === owner.memberId)
-    ?.name;
+  return log && newestConfiguration(log).configuration.members;
 }

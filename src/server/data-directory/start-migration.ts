@@ -2,9 +2,8 @@
  * Migrates the data directory of a starting server (server/migrations), and logs the progress.
  */
 
-import type { Clock } from '../../base/clock.ts';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import { ProgressLog } from '../../base/progress-log.ts';
 import { identityFormat } from '../../storage/directory/directory-files.ts';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
@@ -20,7 +19,7 @@ import { whenSpace } from './full-disk.ts';
 export async function migrateAtStart(
   data: CheckedDirectory,
   clusterName: string | null,
-  deps: { readonly clock: Clock; readonly log: Log },
+  deps: BaseDeps,
   giveUp?: AbortSignal,
 ): Promise<void> {
   const from = await olderFormatOf(data);

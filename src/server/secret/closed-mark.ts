@@ -10,6 +10,7 @@ import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import * as v from 'valibot';
+import { unlessThrown } from '../../base/errors.ts';
 import { syncDirectory } from '../../storage/store/store-files.ts';
 import { stateDirectory } from '../../transport/network/account-directories.ts';
 import { readSmallFile } from '../../transport/network/small-file.ts';
@@ -33,11 +34,7 @@ export function readMark(data: string): ClosedMark | null {
 
 /** The keys that the account has used with a data directory at this path, even if that is gone. */
 export function notedKeys(data: string): readonly string[] {
-  try {
-    return read(notePath(data))?.keys ?? [];
-  } catch {
-    return [];
-  }
+  return unlessThrown(() => read(notePath(data)))?.keys ?? [];
 }
 
 /** Marks a data directory as closed, durably. @throws Error if its disk refuses */

@@ -13,8 +13,6 @@ import { resolve } from 'node:path';
 import { invalidInput } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { nodeClock } from '../../base/node-clock.ts';
-import { newestConfiguration } from '../../storage/log/log-store.ts';
-import { checkLog } from '../../storage/offline/log-check.ts';
 import type { Keys } from '../../transport/messages/greeting.ts';
 import { greetAll } from '../../transport/network/greeting.ts';
 import {
@@ -26,8 +24,8 @@ import {
 } from '../../transport/network/kept-secrets.ts';
 import { NetworkSecret, newSecret } from '../../transport/network/network-secret.ts';
 import type { OpenDirectory } from '../data-directory/data-directory.ts';
-import { directoryAt } from '../data-directory/directory-access.ts';
 import { looksForOthers } from '../data-directory/restored-directory.ts';
+import { membersInLog } from '../data-directory/server-name.ts';
 import { needsSecret } from '../process/exposure.ts';
 import type { ServerConfig } from '../settings/config.ts';
 import { clusterNameDefault } from '../settings/settings.ts';
@@ -219,12 +217,8 @@ export function isUndecided(directory: OpenDirectory): boolean {
 /** Whether the log of a stopped server names no other member. Only reads. */
 async function isOnlyMember(data: string, { membership }: OpenDirectory): Promise<boolean> {
   if (membership === null) return false;
-  const input = { ...directoryAt(`${data}/log`), owner: membership };
-  const log = await checkLog(input, { found: () => {}, read: () => {} }).catch(() => null);
-  if (log === null) return false;
-  return newestConfiguration(log).configuration.members.every(({ id }) => {
-    return id === membership.memberId;
-  });
+  const members = await membersInLog(data, membership);
+  return members?.every(({ id }) => id === membership.memberId) === true;
 }
 
 function noCommonSecret(data: string) {

@@ -14,8 +14,7 @@
  */
 
 import * as v from 'valibot';
-import type { PeerAddresses } from '../../base/encoding/address-list.ts';
-import { withAddressList } from '../../base/encoding/address-list.ts';
+import { type PeerAddresses, withAddressList } from '../../base/encoding/address-list.ts';
 import { counter, hex, line, list } from '../../base/encoding/schemas.ts';
 import type { Log } from '../../base/log.ts';
 import { type SignedBootstrap, signedBootstrap } from '../../proto/peer/bootstrap-record.ts';

@@ -7,6 +7,7 @@
 
 import { type Schema, validated } from '../../base/encoding/schemas.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
+import { unlessThrown } from '../../base/errors.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
 import { readWhole, writeWhole } from '../segments/segment-files.ts';
 import type { Checksum, Disk, DiskError, Done } from './disk.ts';
@@ -101,12 +102,8 @@ function decode(bytes: Uint8Array, checksum: Checksum): Readonly<Record<string, 
   const [body, crc] = lines;
   if (body === undefined || lines.length !== 3 || lines[2] !== '') return null;
   if (crc !== crcText(utf8Bytes(body), checksum)) return null;
-  try {
-    const fields: unknown = JSON.parse(body);
-    return typeof fields === 'object' ? (fields as Record<string, unknown> | null) : null;
-  } catch {
-    return null;
-  }
+  const fields: unknown = unlessThrown(() => JSON.parse(body));
+  return typeof fields === 'object' ? (fields as Record<string, unknown> | null) : null;
 }
 
 function crcText(bytes: Uint8Array, checksum: Checksum): string {

@@ -20,6 +20,7 @@ import { networkInterfaces } from 'node:os';
 import type { PeerDiscovery, PeerInfo, Startable } from '@libp2p/interface';
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
+import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { addressList } from '../../base/encoding/address-list.ts';
 import { formatAddress, parseAddress, portOf } from '../../base/encoding/addresses.ts';
@@ -55,10 +56,8 @@ const greetingKey = 'quorate=';
 const group = '224.0.0.251';
 
 /** What discovery needs of the transport. */
-export interface LocalDiscoveryInit {
+export interface LocalDiscoveryInit extends BaseDeps {
   readonly options: CompleteOptions;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly self: PeerId;
   /** Returns this server's addresses. It is called anew for every mDNS answer. */
   addresses(): readonly string[];

@@ -7,6 +7,7 @@ import { createConnection } from 'node:net';
 import * as v from 'valibot';
 import type { Clock } from '../../base/clock.ts';
 import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import { unlessThrown } from '../../base/errors.ts';
 import { type Greeting, greetingSchema, type Neighbour } from '../messages/greeting.ts';
 import { socketLookup } from './names.ts';
 import { isOnThisHost, plainHost } from './socket-path.ts';
@@ -64,11 +65,7 @@ export function parseKnock(request: string): Knock | null {
 
 function parseBy<Schema extends v.GenericSchema>(schema: Schema, text: string) {
   if (text.length > greetingBytesMax) return null;
-  try {
-    return v.parse(schema, JSON.parse(text));
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => v.parse(schema, JSON.parse(text)));
 }
 
 /**

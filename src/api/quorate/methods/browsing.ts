@@ -5,6 +5,7 @@
  * fails only its call.
  */
 
+import type { BaseDeps } from '../../../base/base-deps.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { frameBytesMax, keyBytesMax } from '../../../base/limits.ts';
 import type { Log } from '../../../base/log.ts';
@@ -24,10 +25,8 @@ export const rowsMax = 200;
 const responseBytesMax = frameBytesMax;
 
 /** The dependencies of the methods that `browsing` makes. */
-export interface BrowsingDeps {
+export interface BrowsingDeps extends BaseDeps {
   readonly authorizer: Authorizer;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** Gives one call access to this server's applied state, and limits the size of its response. */
