@@ -173,6 +173,7 @@ export class RunningServer implements ServerRun {
         },
         gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
+        askClientsToLeave: () => void this.#askClientsToLeave(),
         otherMembers: (members) => deps.noted.note.update(this.#clusterName, members),
         copyDetected: (peer, notice) => copies.reported(peer, notice),
         ownKeyAt: (address) => copies.ownKeyAt(address),
@@ -453,12 +454,16 @@ export class RunningServer implements ServerRun {
     const { leave, timeUp } = handover;
     this.#endWaits();
     await this.#founding;
-    await Promise.all(this.#fronts.all.map((front) => front.askToLeave?.()));
+    await this.#askClientsToLeave();
     await Promise.race([new Promise<void>((done) => this.#node.handOver(handover, done)), timeUp]);
     const { members, self } = this.status();
     if (leave && !this.#hasLeft && self.memberId !== null && members.length > 1) {
       this.#log.warn({}, 'this server could not leave the cluster, and stays a member');
     }
+  }
+
+  #askClientsToLeave(): Promise<unknown> {
+    return Promise.all(this.#fronts.all.map((front) => front.askToLeave?.()));
   }
 
   /** Ends the waits for disk space of a server that is not a member yet. */

@@ -83,6 +83,8 @@ export interface MembershipDeps
   readonly tombstones: () => readonly { readonly name: string; readonly removedAtIndex: Index }[];
   /** The disk space that a new server needs for this server's state, bytes. */
   readonly joinBytes: () => number;
+  /** Has a member move its clients away. Calls `done` also if the member does not answer. */
+  readonly vacate: (member: MemberId, done: () => void) => void;
 }
 
 /** A replica whose members this runner changes. */
@@ -557,7 +559,7 @@ export class MembershipRunner implements MembershipChanges {
     }
     const step =
       request.kind === 'removal'
-        ? acceptRemoval(input, request)
+        ? this.#removalStep(input, request)
         : (request.kind === 'drain' ? planDrain : planUndrain)(input, member);
     if (step.kind === 'wait') request.waitsFor = step.rule;
     if (step.kind === 'done') this.#answer(request, { ok: true, value: step.message });
@@ -566,6 +568,21 @@ export class MembershipRunner implements MembershipChanges {
     const mark = isDrained(input, member) ? '; it stays drained until members undrain' : '';
     if (step.kind === 'rest') this.#reject(request, step.rule + mark);
     return step;
+  }
+
+  /** A removed server is cut off at once, and its programs' calls would fail. So they move first.
+   * A leader hands over, and its successor does this. */
+  #removalStep(input: PlannerInput, request: RemovalRequest): RequestStep {
+    const step = acceptRemoval(input, request);
+    if (step.kind !== 'accepted' || request.member === this.#self) return step;
+    if (request.clients === undefined) {
+      request.clients = 'moving';
+      this.#deps.vacate(request.member, () => {
+        request.clients = 'moved';
+        this.#planSoon();
+      });
+    }
+    return request.clients === 'moving' ? { kind: 'wait', rule: 'its clients are moving' } : step;
   }
 
   #reject(request: MemberRequest, rule: string): void {
@@ -652,12 +669,17 @@ interface Join extends Waiting<MemberId> {
   readonly joiningServer: JoiningServer;
 }
 
-/** A request to remove, drain or undrain a member. `done` is the answer after the removal. */
-type MemberRequest = Waiting<string> &
-  (
-    | ({ readonly kind: 'removal'; readonly done: string } & Removal)
-    | { readonly kind: 'drain' | 'undrain'; readonly member: MemberId }
-  );
+/** A request to remove a member. `done` is the answer after the removal. */
+interface RemovalRequest extends Waiting<string>, Removal {
+  readonly kind: 'removal';
+  readonly done: string;
+  clients?: 'moving' | 'moved';
+}
+
+/** A request to remove, drain or undrain a member. */
+type MemberRequest =
+  | RemovalRequest
+  | (Waiting<string> & { readonly kind: 'drain' | 'undrain'; readonly member: MemberId });
 
 const tooManyWaiting: ErrorInfo = {
   code: 'OVERLOADED',

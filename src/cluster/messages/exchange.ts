@@ -3,7 +3,8 @@
  * them when two servers meet, and then the changes. Servers without programs begin no exchange.
  *
  * Invariants: a server whose topics are not known for sure gets every broadcast. When a frame
- * between two servers is lost, they tell each other all, and report a gap to their programs.
+ * between two servers is lost, they tell each other all, and report a gap to their programs. Changes
+ * of topics never pile up in front of messages: in a flood, a server says that it wants all.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -25,6 +26,11 @@ const barrierMillis = 2000;
 
 /** How long a topic counts as new, milliseconds: far longer than a notice travels. */
 const newMillis = 500;
+
+/** The most changes that may wait to be sent, and the pause after which a server that had more
+ * tells its topics again, milliseconds. */
+const backlogMax = 20_000;
+const floodMillis = 1000;
 
 /** What this server knows of another with which it exchanges notices. */
 interface Partner {
@@ -64,6 +70,10 @@ export class Exchange {
   /** The servers as last compared. */
   #servers = new Map<PeerId, ClusterMember>();
   readonly #unsent: Notice[] = [];
+  /** How many announced notices have not left yet. */
+  #backlog = 0;
+  /** In a flood, and in the pause after it, the partners are not told of topics. */
+  #flood: 'none' | 'lasts' | 'pause' = 'none';
   readonly #barriers = new Map<number, (server: PeerId) => void>();
   /** Ids begin at random, so that an answer to this server's previous process fits no barrier. */
   #firstId = 0;
@@ -106,16 +116,21 @@ export class Exchange {
     for (const peer of this.running) if (!this.#partners.has(peer)) this.#tell(peer, true, false);
   }
 
+  /** Tells the partners all again. That also takes back a last barrier. */
+  retell(): void {
+    for (const peer of this.#runningPartners) this.#tell(peer, false, false);
+  }
+
   /** Queues a notice for all partners. Those of one turn of the event loop go together. */
   announce(notice: Notice): void {
+    this.#backlog += 1;
     if (this.#unsent.push(notice) === 1) this.#deps.clock.afterTurn(() => this.flush());
   }
 
   /** Sends the queued notices. Call this before each message, which must not overtake them. */
   flush(): void {
     if (this.#unsent.length === 0) return;
-    const peers = this.running.filter((peer) => this.#partners.has(peer));
-    this.#send(peers, this.#unsent.splice(0));
+    this.#send(this.#runningPartners, this.#unsent.splice(0), (count) => this.#left(count));
   }
 
   /** Counts a program that begins (1) or ceases (-1) to handle a topic. */
@@ -125,7 +140,11 @@ export class Exchange {
     if (count > 0) this.#topics.set(topic, count);
     else this.#topics.delete(topic);
     if (count === change) this.#markNew(topic);
-    if (count === Math.max(change, 0)) this.announce({ type: 'topic', topic, isWanted: count > 0 });
+    if (count !== Math.max(change, 0) || this.#flood !== 'none') return;
+    if (this.#backlog < backlogMax)
+      return this.announce({ type: 'topic', topic, isWanted: count > 0 });
+    this.#flood = 'lasts';
+    this.announce({ type: 'all', wantsAnswer: false, isAfterLoss: false });
   }
 
   /**
@@ -258,10 +277,24 @@ export class Exchange {
     this.#partnerOf(peer);
     const notices: Notice[] = [{ type: 'all', wantsAnswer, isAfterLoss }];
     for (const entry of directory.at(self).values()) notices.push({ type: 'program', entry });
-    for (const topic of this.#topics.keys()) notices.push({ type: 'topic', topic, isWanted: true });
-    this.#send([peer], [...notices, { type: 'complete' }]);
+    if (this.#flood === 'none') {
+      for (const topic of this.#topics.keys())
+        notices.push({ type: 'topic', topic, isWanted: true });
+      notices.push({ type: 'complete' });
+    }
+    this.#send([peer], notices);
     // The question of a barrier may be among what was lost.
     if (this.#isActive) this.#ask([peer], false);
+  }
+
+  #left(count: number): void {
+    this.#backlog -= count;
+    if (this.#backlog > 0 || this.#flood !== 'lasts') return;
+    this.#flood = 'pause';
+    this.#deps.clock.after(floodMillis, () => {
+      this.#flood = 'none';
+      this.retell();
+    });
   }
 
   #markNew(topic: string): void {
@@ -287,15 +320,24 @@ export class Exchange {
     return this.#lastId;
   }
 
-  #send(peers: readonly PeerId[], notices: readonly Notice[]): void {
+  #send(
+    peers: readonly PeerId[],
+    notices: readonly Notice[],
+    left?: (count: number) => void,
+  ): void {
     for (let at = 0; at < notices.length; at += noticesMax) {
-      const data = noticesCodec.encode(notices.slice(at, at + noticesMax));
-      this.#deps.messenger.send(peers, { message: this.#message('broadcast', 0, data) });
+      const part = notices.slice(at, at + noticesMax);
+      const message = this.#message('broadcast', 0, noticesCodec.encode(part));
+      this.#deps.messenger.send(peers, { message, done: () => left?.(part.length) });
     }
   }
 
   #message(kind: Message['kind'], id: number, data: Uint8Array = new Uint8Array()): Message {
     return { sender: '', kind, id, topic: '', data };
+  }
+
+  get #runningPartners(): readonly PeerId[] {
+    return this.running.filter((peer) => this.#partners.has(peer));
   }
 
   #peers(isWanted: (server: ClusterMember) => boolean): readonly PeerId[] {

@@ -55,6 +55,7 @@ export class Hub implements ProgramsApi, AttachmentHub {
   #timer: Timer | null = null;
   /** Called when a program has gone; set once this server begins to stop. */
   #moved: (() => void) | null = null;
+  #reopening: Timer | undefined;
 
   /** @param bytesMax the limit of each `Pool`, and of the messenger's inbox */
   constructor(bytesMax: number, deps: MessengerDeps) {
@@ -121,15 +122,19 @@ export class Hub implements ProgramsApi, AttachmentHub {
     return this.#directory.watch(wake);
   }
 
-  /** Waits until this server's programs have moved, and all their messages have arrived. */
-  drain(done: () => void): void {
+  /** Waits until this server's programs have moved, and all their messages have arrived.
+   * @param forMillis how long it takes no programs, if it still runs then. @default for ever */
+  drain(done: () => void, forMillis?: number): void {
     const isEmpty = () => !this.#attached.values().some((one) => one.isOpen && one !== this.#own);
     const end = (): void => {
       late.cancel();
       this.#moved = () => {};
-      this.exchange.barrier(done, true);
+      this.exchange.barrier(done, !this.hasOwn);
     };
     const late = this.clock.after(moveMillisMax, end);
+    this.#reopening?.cancel();
+    if (forMillis !== undefined)
+      this.#reopening = this.clock.after(forMillis, () => this.#reopen());
     this.#moved = () => void (isEmpty() && end());
     if (isEmpty() || this.exchange.running.length <= 1) end();
   }
@@ -323,6 +328,11 @@ export class Hub implements ProgramsApi, AttachmentHub {
     const data = new Uint8Array();
     const failure = { sender: name, kind: 'failure', id, topic: '', data, to: caller } as const;
     this.messenger.send([from], { message: failure });
+  }
+
+  #reopen(): void {
+    this.#moved = null;
+    this.exchange.retell();
   }
 
   #gap(): void {

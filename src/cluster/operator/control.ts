@@ -70,6 +70,8 @@ export interface ControlDeps {
   readonly validateNewcomer?: (addresses: readonly string[]) => ErrorInfo | null;
 }
 
+type MemberMethod = (request: Uint8Array, answer: (of: Uint8Array) => void, from: MemberId) => void;
+
 type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
 type MemberRequest = Extract<ControlMessage, { type: 'memberRequest' }>;
 type LeaderRequest = Extract<ControlMessage, { type: 'leaderRequest' }>;
@@ -81,7 +83,7 @@ export class Control {
   readonly requests: ControlRequests;
   /** The handlers of requests that other members send to this server about itself, by name
    * (`ReplicaApi.onMemberRequest`). */
-  readonly memberMethods = new Map<string, (request: Uint8Array, from: MemberId) => Uint8Array>();
+  readonly memberMethods = new Map<string, MemberMethod>();
   readonly #deps: ControlDeps;
   /** Answers with success each open request that asks for the removal of this server. */
   readonly #ownRemovals = new Set<() => void>();
@@ -90,11 +92,11 @@ export class Control {
   constructor(deps: ControlDeps) {
     this.#deps = deps;
     this.requests = new ControlRequests(deps.clock, deps.refs, (...args) => this.send(...args));
-    this.memberMethods.set(stopMethod, ([tenths = 0], from) => {
+    this.memberMethods.set(stopMethod, ([tenths = 0], answer, from) => {
       const replica = deps.replica();
       const membership = replica?.stopped === null ? replica.membership : undefined;
       const verdict = membership?.askToExit(from, tenths * 100) ?? 'wait';
-      return Uint8Array.of(stopVerdicts.indexOf(verdict));
+      answer(Uint8Array.of(stopVerdicts.indexOf(verdict)));
     });
   }
 
@@ -310,7 +312,7 @@ export class Control {
     const asker = members.find(({ peerId }) => peerId === peer);
     const serve = this.memberMethods.get(name);
     if (serve !== undefined && asker !== undefined) {
-      this.send(peer, { type: 'response', ref, response: serve(request, asker.id) });
+      serve(request, (response) => this.send(peer, { type: 'response', ref, response }), asker.id);
     } else this.send(peer, { type: 'rejected', ref, error: notServed });
   }
 

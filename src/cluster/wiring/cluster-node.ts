@@ -72,6 +72,11 @@ import { Operator } from '../operator/operator.ts';
 import { replicaApi } from './replica-api.ts';
 import { backupStatus, clusterStatus, ownFindings } from './status.ts';
 
+/** The leader's request to a member that it is about to remove, and for how long that member then
+ * takes no programs, milliseconds: until the removal is made, or has timed out. */
+const vacateRequest = 'vacate';
+const vacantMillis = 25_000;
+
 /** Settings of a node. */
 export interface ClusterNodeOptions extends Omit<ClusterFormationOptions, 'seeds'> {
   /** The addresses at which to look for the cluster (the setting PEERS), `host:port`. */
@@ -142,6 +147,8 @@ export interface ClusterNodeDeps
    * again as a new member.
    */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
+  /** Asks the clients to move to other servers, because this one is about to be removed. */
+  readonly askClientsToLeave: () => void;
   /** Called with the other members, whenever they or their addresses may have changed.
    * @default ignored */
   readonly otherMembers?: (others: readonly PeerAddresses[]) => void;
@@ -335,6 +342,7 @@ export class ClusterNode {
   /** Gives away this server's programs, leadership and vote before it stops, as far as possible,
    * and then calls `done`. The caller limits the time, and then calls `stop`. */
   handOver(caller: HandoverCaller, done: () => void): void {
+    if (this.#removedAt !== null) return done();
     this.programs.drain(() => {
       if (this.#removedAt === null && !this.#isStopped) this.#handover.begin(caller, done);
       else done();
@@ -439,7 +447,11 @@ export class ClusterNode {
       listener: this.#listener(() => replica),
       membership: (...parts) => this.#makeMembership(...parts),
     });
-    this.#control.memberMethods.set(termStartsRequest, () => replica.history.answer());
+    this.api.onMemberRequest(termStartsRequest, () => replica.history.answer());
+    this.#control.memberMethods.set(vacateRequest, (empty, answer) => {
+      this.#deps.askClientsToLeave();
+      this.programs.drain(() => answer(empty), vacantMillis);
+    });
     this.#replica = replica;
     this.#changes.renewed(replica.machine);
     if (isNew) {
@@ -466,6 +478,7 @@ export class ClusterNode {
       snapshotBytes: (id) => replica.snapshots.orders.snapshotBytes(id),
       tombstones: () => replica.machine.members.tombstones,
       joinBytes: () => replica.fullMembers.joinBytes,
+      vacate: (id, done) => this.#control.askMember(id, vacateRequest, new Uint8Array(), done),
     });
   }
 

@@ -45,7 +45,8 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
   const methods = {
     execute: (command, answer) => execute(deps, command, answer),
     operate: (request, answer) => deps.operator.perform(request, answer),
-    onMemberRequest: (name, serve) => void deps.control.memberMethods.set(name, serve),
+    onMemberRequest: (name, serve) =>
+      void deps.control.memberMethods.set(name, (request, answer) => answer(serve(request))),
     askMember: (...args) => deps.control.askMember(...args),
     ...localReads(deps),
     ...subscriptions(deps.changes),

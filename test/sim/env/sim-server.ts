@@ -325,6 +325,7 @@ export class SimServer {
           this.#deps.events.removed();
           this.stop();
         },
+        askClientsToLeave: () => this.askClientsToLeave(),
         copyDetected: (_peer, { reason }) => this.#fail(reason),
         distrusted: (reason) => this.#distrusted(node, reason),
         fatal: (reason) => this.#fail(reason),

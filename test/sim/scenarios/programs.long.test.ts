@@ -58,6 +58,19 @@ class Stage {
     host.start();
   }
 
+  /** Nothing has failed, and no program has seen a gap, or an event other than a join. */
+  assertUndisturbed(): void {
+    const { cluster, all } = this;
+    cluster.pass(1000);
+    const outcomes = all.flatMap(({ sent }) => sent.map(({ outcome }) => outcome));
+    assert.equal(new Set(outcomes), new Set(['done']));
+    const seen = all.flatMap(({ gaps, events }) => [...gaps, ...events]);
+    assert.equal(
+      seen.filter((one) => !String(one).startsWith('join')),
+      [],
+    );
+  }
+
   check(): void {
     const { cluster, all } = this;
     cluster.until(() => all.every(({ state }) => state !== 'joining'), 'a program does not join');
@@ -90,7 +103,7 @@ function scenario(name: string, seeds: number, script: (stage: Stage) => void): 
 }
 
 scenario('a rolling restart of the servers loses nothing, and fails no call', 4, (stage) => {
-  const { cluster, all } = stage;
+  const { cluster } = stage;
   for (const host of [...cluster.hosts, ...cluster.hosts]) {
     stage.restart(host);
     stage.talk(1200);
@@ -98,17 +111,23 @@ scenario('a rolling restart of the servers loses nothing, and fails no call', 4,
     // notice that the real one gives. A frame on it would be lost, and rightly be reported.
     cluster.pass(1200);
   }
-  cluster.pass(1000);
-  const outcomes = all.flatMap(({ sent }) => sent.map(({ outcome }) => outcome));
-  assert.equal(new Set(outcomes), new Set(['done']));
-  assert.equal(
-    all.flatMap(({ gaps }) => gaps),
-    [],
-  );
-  assert.equal(
-    all.flatMap(({ events }) => events.filter((one) => !one.startsWith('join'))),
-    [],
-  );
+  stage.assertUndisturbed();
+});
+
+scenario('the removal of a server loses nothing, and fails no call', 3, (stage) => {
+  const { cluster } = stage;
+  cluster.grow(2, 'any');
+  cluster.pass(3000);
+  const [first, second, , , last] = cluster.hosts as [SimHost, SimHost, SimHost, SimHost, SimHost];
+  for (const [host, request] of [
+    [first, { type: 'leave', name: first.name }],
+    [second, { type: 'removeMember', name: second.name, force: false }],
+  ] as const) {
+    last.process?.after(0, () => last.server?.replica?.operate(request, () => {}));
+    stage.talk(3000);
+    assert.not(host.isUp);
+  }
+  stage.assertUndisturbed();
 });
 
 scenario(

@@ -81,6 +81,7 @@ export class Stage {
       policy: () => this.policy,
       isLinked: () => true,
       joinBytes: () => 0,
+      vacate: (_, done) => done(),
       gossip: {
         health: (peerId) => this.updates.get(peerId) ?? alive,
         localHealthGood: () => this.localHealthGood,

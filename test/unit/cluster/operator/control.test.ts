@@ -216,7 +216,7 @@ test('an answer of the leader that cannot be read is an error', () => {
 function memberStage(peer: string) {
   const members = [{ peerId: 'q1' }, { peerId: 'q2' }];
   const made = stage(peer, 2, true, { core: { configuration: { members } } });
-  made.control.memberMethods.set('Top', (request) => request.toReversed());
+  made.control.memberMethods.set('Top', (request, answer) => answer(request.toReversed()));
   return made;
 }
 
