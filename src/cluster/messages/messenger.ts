@@ -7,7 +7,7 @@
  * Invariant: only members send and relay messages. Source: docs/adr/0002.
  */
 
-import type { Clock } from '../../base/clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import { Meters } from '../../base/metrics/meters.ts';
 import type { Rng } from '../../base/rng.ts';
 import type { Peers } from '../../replica/links/peers.ts';
@@ -30,6 +30,10 @@ const hopsMax = 2;
  * much in one turn of its event loop. */
 const windowsBytes = 4 * 1024 * 1024;
 
+/** How long the stream of a removed member is kept, milliseconds. Its last frames may still come,
+ * and would look like a gap. */
+const lateMillis = 5000;
+
 export interface MessengerDeps {
   readonly clock: Clock;
   readonly rng: Rng;
@@ -51,6 +55,7 @@ export class Messenger {
   /** The members of which gossip has not heard yet, as after a start. They probably run,
    * so their messages wait until that is known. */
   #unknown: ReadonlySet<PeerId> = new Set();
+  #forgetting: Timer | undefined;
   #isStopped = false;
 
   /** @param bytesMax the limit of the inbox. @param receiver gets what arrives, and must not throw */
@@ -179,6 +184,9 @@ export class Messenger {
     const isOver = (peer: PeerId) => !runs.has(peer) || hasRestarted(peer);
     this.#outbox.close((peer) => !this.#unknown.has(peer) && isOver(peer));
     this.#outbox.resume();
-    this.inbox.forget((peer) => !members.value.some(({ peerId }) => peerId === peer));
+    this.#forgetting?.cancel();
+    this.#forgetting = this.#deps.clock.after(lateMillis, () => {
+      this.inbox.forget((peer) => !members.value.some(({ peerId }) => peerId === peer));
+    });
   }
 }
