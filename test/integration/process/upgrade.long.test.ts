@@ -8,9 +8,11 @@
 // needs the registry: it builds the older version
 
 import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as assert from 'uvu/assert';
+import { silentLog } from '../../../src/base/log.ts';
 import type { Client } from '../../../src/client/client.ts';
 import { machineVersions } from '../../../src/state/versions.ts';
 import { newSecretText } from '../../../src/transport/network/network-secret.ts';
@@ -27,6 +29,8 @@ import {
   Servers,
   statusAt,
 } from '../../support/process/servers.ts';
+import { untilAllMet } from '../../support/server/test-fleet.ts';
+import { createTestServer } from '../../support/server/test-server.ts';
 
 const test = testWith(history);
 
@@ -163,6 +167,35 @@ test('a cluster of the older version is upgraded under load, and loses nothing',
   } finally {
     await client?.close();
     await servers.stopAll();
+  }
+});
+
+test('embedded programs of both versions get the messages of each other', async () => {
+  const library = pathToFileURL(join(older, 'dist/program/index.js')).href;
+  const { createServer } = (await import(library)) as typeof import('../../../src/index.ts');
+  using directory = fs.mkdtempDisposableSync(join(tmpdir(), 'quorate-upgrade-'));
+  const secret = newSecretText();
+  const optionsOf = (id: string) => ({ id, secret, data: join(directory.path, id), mdns: false });
+  const listen = '127.0.0.1:0';
+  await using old = await createServer({ ...optionsOf('old'), listen, log: silentLog });
+  await using young = await createTestServer({ ...optionsOf('young'), peers: old.addresses });
+  const got: string[] = [];
+  for (const [name, server] of Object.entries({ old, young })) {
+    server.handle('topic', (data, from) => got.push(`${name} ${data} ${from}`) && name);
+    await server.ready();
+  }
+  await untilAllMet([old, young]);
+  for (const server of [old, young]) {
+    await server.broadcast('topic', 'all');
+    for (const name of ['old', 'young']) assert.is(await server.call(name, 'topic', 'one'), name);
+  }
+  const from = (name: string) => got.filter((one) => one.endsWith(name)).sort();
+  for (const name of ['old', 'young']) {
+    const expected = ['old all', 'old one', 'young all', 'young one'];
+    assert.equal(
+      from(name),
+      expected.map((one) => `${one} ${name}`),
+    );
   }
 });
 

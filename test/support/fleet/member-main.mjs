@@ -153,14 +153,14 @@ async function followMembers(fleet, onProgram) {
   }
 }
 
-/** Calls the programs in turn. All together make about 100 calls a second, however many they are.
+/** Calls the programs in turn. All together make about 300 calls a second, however many they are.
  * Now and then the program reads data too, which it may get from another server. */
 async function keepCalling() {
   for (let turn = 0; !calling.isOver; turn++) {
     const names = [...homes.keys()];
     if (names.length > 0) void callProgram(names[turn % names.length]);
     if (turn % 8 === 0) client.get('key', { consistency: 'stale' }).catch(() => {});
-    await pause(10 * Math.max(names.length, 3));
+    await pause(Math.max(names.length, 3) / 0.3);
   }
 }
 
@@ -168,7 +168,9 @@ async function keepCalling() {
 async function callProgram(callee) {
   if (calling.isOver) return null;
   const at = now();
-  const ended = client.call(callee, 'name').catch(({ code, message }) => {
+  // The long limit tells a call that is lost from one that a busy machine has delayed.
+  const limit = { timeoutMillis: 60_000 };
+  const ended = client.call(callee, 'name', null, limit).catch(({ code, message }) => {
     note({ at, endedAt: now(), callee, code, message });
     return null;
   });

@@ -38,7 +38,7 @@ class Stage {
   times: WriteTimes = { count: 0, millis: 0 };
   readonly report: SelfReport;
 
-  constructor() {
+  constructor(durableTerm = 3) {
     const { clock, log } = this;
     const isDamaged = (): boolean => this.isDamaged;
     const scrub = {
@@ -53,7 +53,7 @@ class Stage {
       snapshots: { scrub },
       membership: this.membership,
       roundTrips: { links: () => this.links },
-      durableTerm: 3,
+      durableTerm,
       stoppage: undefined,
     };
     this.report = new SelfReport({
@@ -300,6 +300,15 @@ test('it looks once a second, not before the server is a member, and not after i
   stage.report.stop();
   stage.hang(20);
   assert.equal(stage.reported, []);
+});
+
+test('a leader reports standbys only once it has a term on disk: 0 cannot be encoded', () => {
+  const reports = [0, 3].map((term) => {
+    const stage = new Stage(term);
+    stage.clock.pass(1000);
+    return stage.said.at(-1)?.standbys;
+  });
+  assert.equal(reports, [null, { term: 3, ids: [] }]);
 });
 
 test.run();
