@@ -8,7 +8,7 @@
 import * as works from './compare-works.ts';
 import { runEtcdBenchmark } from './etcd-benchmark.ts';
 import type { LoadedCluster } from './loaded-cluster.ts';
-import { type Figures, figuresOf, type Point, spread } from './points.ts';
+import { type Figures, figuresOf, type InTurn, type Point, spread } from './points.ts';
 
 /** A cluster. The measurements on it follow each other, in the order of this file. */
 export interface Stage {
@@ -18,6 +18,8 @@ export interface Stage {
   readonly prepare?: (loaded: LoadedCluster) => Promise<unknown>;
   /** It takes minutes to prepare, so one cluster serves all rounds, one after the other. */
   readonly isSlow?: boolean;
+  /** The clusters of all systems run at once, and take turns. @default each runs alone */
+  readonly isShared?: boolean;
 }
 
 /** One thing to measure, with any system that can do it. */
@@ -25,19 +27,26 @@ export interface Measurement {
   readonly name: string;
   readonly stage: Stage;
   /** @param seconds how long a load lasts */
-  readonly take: (loaded: LoadedCluster, seconds: number) => Promise<Figures>;
+  readonly take: (loaded: LoadedCluster, seconds: number, inTurn: InTurn) => Promise<Figures>;
 }
 
 /** Each load runs this long before it is measured, milliseconds. */
 const warmMillis = 1500;
 
+/** The turn of one system. The speed of a shared host changes within seconds. */
+const sliceSeconds = 0.4;
+
 const prepare = (loaded: LoadedCluster): Promise<void> => loaded.warmUp();
-const three: Stage = { servers: 3, prepare };
-const five: Stage = { servers: 5, prepare };
+const shared = (servers: number): Stage => ({ servers, prepare, isShared: true });
+const [three, five] = [shared(3), shared(5)];
 
 function load(point: Point, stage = three): Measurement {
-  const take: Measurement['take'] = async (loaded, seconds) =>
-    figuresOf(await loaded.measure(point, seconds, warmMillis), point);
+  // With large values, a system would write its backlog to the disk in the turns of the others.
+  const isSliced = stage.isShared && point.valueBytes === undefined;
+  const take: Measurement['take'] = async (loaded, seconds, inTurn) => {
+    const slicing = { slices: isSliced ? Math.ceil(seconds / sliceSeconds) : 1, inTurn };
+    return figuresOf(await loaded.measure(point, seconds, warmMillis, { slicing }), point);
+  };
   return { name: point.name, stage, take };
 }
 
@@ -46,7 +55,7 @@ function writes(name: string, outstanding: number, more?: Partial<Point>, stage?
 }
 
 function distant(roundTripMillis: number) {
-  const [stage, apart] = [{ ...three, roundTripMillis }, `${roundTripMillis} ms apart`];
+  const [stage, apart] = [{ servers: 3, prepare, roundTripMillis }, `${roundTripMillis} ms apart`];
   return {
     write: writes(`${apart}: one write at a time`, 1, {}, stage),
     read: load(spread(`${apart}: one read at a time`, 'get', 1), stage),
@@ -60,7 +69,9 @@ function alone(name: string, take: Measurement['take'], more: Partial<Stage> = {
 }
 
 function benchmark(name: string, command: 'put' | 'range'): Measurement {
-  return { name, stage: three, take: (loaded) => runEtcdBenchmark(loaded, command) };
+  const take: Measurement['take'] = (loaded, _, inTurn) =>
+    inTurn(() => runEtcdBenchmark(loaded, command));
+  return { name, stage: three, take };
 }
 
 /** Each client is given all addresses, the leader's first. */
@@ -91,7 +102,7 @@ export const measurements = {
   servers5: writes('5 servers: 256 writes outstanding', 256, {}, five),
   servers5Write: writes('5 servers: one write at a time', 1, {}, five),
   servers5Writers: writes('5 servers: 100 clients write', 100, { clients: 100 }, five),
-  servers7: writes('7 servers: 256 writes outstanding', 256, {}, { servers: 7, prepare }),
+  servers7: writes('7 servers: 256 writes outstanding', 256, {}, shared(7)),
   nearWrite: near.write,
   nearRead: near.read,
   nearWrites: near.writes,

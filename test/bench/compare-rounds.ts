@@ -1,7 +1,6 @@
 /**
- * Measures the clusters of the comparison. A system has the machine to itself: its cluster is
- * started, loaded and ended before that of the next one begins. A failure ends the work with that
- * cluster, and with no other.
+ * Measures the clusters of the comparison. Only one of them has load at a time. A failure ends the
+ * work with that cluster, and with no other.
  */
 
 import { spawn } from 'node:child_process';
@@ -16,7 +15,7 @@ import { everyContender } from './contenders.ts';
 import type { System } from './load-client.ts';
 import { LoadedCluster } from './loaded-cluster.ts';
 import type { Contender } from './peers/cluster.ts';
-import type { Figures } from './points.ts';
+import type { Figures, InTurn } from './points.ts';
 
 const distantProgram = fileURLToPath(new URL('./compare-distant.ts', import.meta.url));
 
@@ -28,8 +27,10 @@ export interface Result {
   readonly figures: Figures;
 }
 
-/** A trial as plain data, for the rounds that one cluster serves. */
-export interface Order extends Omit<Trial, 'stage'> {
+/** Trials of one stage whose clusters run at once, as plain data. */
+export interface Order {
+  readonly trials: readonly Omit<Trial, 'stage'>[];
+  /** The rounds that these clusters serve. */
   readonly rounds: readonly number[];
   readonly seconds: number;
   /** @default the servers run on loopback */
@@ -39,29 +40,45 @@ export interface Order extends Omit<Trial, 'stage'> {
 /** What became of an order. */
 export interface Outcome {
   readonly results: readonly Result[];
-  /** Why results are missing, one line; null: none is. */
-  readonly failure: string | null;
+  /** Why results are missing, a line for each cluster. */
+  readonly failures: readonly string[];
 }
 
-/** Measures on a new cluster, in this process. */
+/** Measures on new clusters, in this process. */
 export async function measureHere(scene: Scene, order: Order): Promise<Outcome> {
-  const { system, ids, rounds, seconds, hosts } = order;
-  const { stage } = measurements[ids[0] as MeasurementId];
-  const contender = everyContender.find((one) => one.system === system) as Contender;
-  const results: Result[] = [];
-  const work = async (loaded: LoadedCluster): Promise<void> => {
-    await stage.prepare?.(loaded);
-    for (const round of rounds) {
-      for (const id of ids) {
-        const figures = await measurements[id].take(loaded, seconds);
-        results.push({ id, system, round, figures });
-        const words = Object.entries(figures).map(([name, one]) => `${name} ${one.toFixed(1)}`);
-        loaded.say(`${measurements[id].name}: ${words.slice(0, 4).join(', ')}`);
-      }
-    }
+  const { trials, rounds, seconds, hosts } = order;
+  const { stage } = measurements[trials.flatMap(({ ids }) => ids)[0] as MeasurementId];
+  await using stack = new AsyncDisposableStack();
+  const started: (readonly [LoadedCluster, readonly MeasurementId[]])[] = [];
+  for (const { system, ids } of trials) {
+    const contender = everyContender.find((one) => one.system === system) as Contender;
+    const loaded = stack.use(await LoadedCluster.start(scene, [contender, stage.servers, hosts]));
+    await loaded.attempt(async () => stage.prepare?.(loaded));
+    started.push([loaded, ids]);
+  }
+  const [results, inTurn] = [[] as Result[], newTurns()];
+  const take = async (loaded: LoadedCluster, id: MeasurementId, round: number): Promise<void> => {
+    const figures = await measurements[id].take(loaded, seconds, inTurn);
+    results.push({ id, system: loaded.contender.system, round, figures });
+    const words = Object.entries(figures).map(([name, one]) => `${name} ${one.toFixed(1)}`);
+    loaded.say(`${measurements[id].name}: ${words.slice(0, 4).join(', ')}`);
   };
-  const failure = await LoadedCluster.run(scene, [contender, stage.servers, hosts], work);
-  return { results, failure };
+  for (const round of rounds) {
+    for (const id of Object.keys(measurements) as MeasurementId[]) {
+      const taking = started.filter(([, ids]) => ids.includes(id));
+      await Promise.all(taking.map(([one]) => one.attempt(() => take(one, id, round))));
+    }
+  }
+  return { results, failures: started.flatMap(([{ failure }]) => failure ?? []) };
+}
+
+function newTurns(): InTurn {
+  let last: Promise<unknown> = Promise.resolve();
+  return (work) => {
+    const result = last.then(work);
+    last = result.catch(() => {});
+    return result;
+  };
 }
 
 /** The same with three servers in network namespaces. The clients are in a fourth, which is at no
@@ -72,7 +89,7 @@ export async function measureApart(
   roundTripMillis: number,
 ): Promise<Outcome> {
   const obstacle = await whyNoLab();
-  if (obstacle !== null) return { results: [], failure: `no distant servers: ${obstacle}` };
+  if (obstacle !== null) return { results: [], failures: [`no distant servers: ${obstacle}`] };
   const [servers, clients] = [[1, 2, 3], 4];
   const network = await Network.make(clients);
   scene.atEnd(() => network.remove());
@@ -92,7 +109,10 @@ export async function measureApart(
       JSON.stringify({ ...order, hosts }),
     ]);
     const child = spawn(file as string, words, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
-    let outcome: Outcome = { results: [], failure: `${order.system}: no result from a distance` };
+    let outcome: Outcome = {
+      results: [],
+      failures: [`${order.trials[0]?.system}: no result from a distance`],
+    };
     child.on('message', (sent: Outcome) => {
       outcome = sent;
     });

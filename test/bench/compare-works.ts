@@ -49,8 +49,10 @@ export function leave(loaded: LoadedCluster): Promise<Figures> {
     const point = spread('', 'append', 3, { beginsPerSecond: 500 });
     const before = await loaded.measure(point, 2, 2000);
     let left: Promise<unknown> = Promise.resolve();
-    const during = await loaded.measure(point, 2, 500, () => {
-      left = crowd.report({ type: 'leave' }, 'left');
+    const during = await loaded.measure(point, 2, 500, {
+      begins: () => {
+        left = crowd.report({ type: 'leave' }, 'left');
+      },
     });
     await left;
     return { p99Before: before.p99 / 1000, p99: during.p99 / 1000 };

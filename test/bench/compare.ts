@@ -11,7 +11,13 @@
 
 import { writeFileSync } from 'node:fs';
 import { play, type Scene } from '../demo/scene.ts';
-import { comparisonsOf, readRoundOptions, trialsOf, withBaseline } from './compare-plan.ts';
+import {
+  comparisonsOf,
+  readRoundOptions,
+  type Trial,
+  trialsOf,
+  withBaseline,
+} from './compare-plan.ts';
 import { chartOf, comparisonTable, costTable } from './compare-report.ts';
 import { measureApart, measureHere, type Result } from './compare-rounds.ts';
 import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.ts';
@@ -57,17 +63,25 @@ async function measure(scene: Scene) {
   for (const round of all) {
     const systems = inTurn(contenders, round).map(({ system }) => system);
     const trials = trialsOf(comparisons, systems).filter(({ stage }) => !(stage.isSlow && round));
-    for (const [at, { system, stage, ids }] of trials.entries()) {
+    const groups = [
+      ...Map.groupBy(trials, (one) => (one.stage.isShared ? one.stage : one)).values(),
+    ];
+    for (const [at, group] of groups.entries()) {
       scene.reporter.step(
-        `Round ${round + 1} of ${all.length}, cluster ${at + 1} of ${trials.length}`,
+        `Round ${round + 1} of ${all.length}, part ${at + 1} of ${groups.length}`,
       );
-      const order = { system, ids, rounds: stage.isSlow ? all : [round], seconds: options.seconds };
+      const { stage } = group[0] as Trial;
+      const order = {
+        trials: group.map(({ system, ids }) => ({ system, ids })),
+        rounds: stage.isSlow ? all : [round],
+        seconds: options.seconds,
+      };
       const { roundTripMillis: millis } = stage;
       const outcome = await (millis
         ? measureApart(scene, order, millis)
         : measureHere(scene, order));
       results.push(...outcome.results);
-      if (outcome.failure !== null) failures.push(outcome.failure);
+      failures.push(...outcome.failures);
     }
   }
   return { results, failures };

@@ -50,6 +50,9 @@ export interface LoadOrder extends LoadPlace {
   /** Time to warm up, which is not measured, and time measured. */
   readonly warmMillis: number;
   readonly measuredMillis: number;
+  /** The next order is a further slice of this load: it has the same clients, and its result
+   * includes this one. */
+  readonly goesOn: boolean;
 }
 
 /** A light load that goes on until `stop`: an append begins every so often, come what may. */
@@ -74,6 +77,8 @@ export type LoadCommand =
   /** Answered by `resumed`, once an append that began after this moment was acknowledged. */
   | { readonly type: 'killed'; readonly atMicros: number }
   | { readonly type: 'stop' }
+  /** Answered by `rests`, once the last load has nothing on its way. */
+  | { readonly type: 'rest' }
   | CrowdOrder
   /** Answered by `resumed`, once each of the crowd has written after this moment. */
   | { readonly type: 'restarted'; readonly atMicros: number }
@@ -98,6 +103,7 @@ export type LoadNews =
   | { readonly type: 'begins' }
   | { readonly type: 'ends'; readonly result: LoadResult }
   | { readonly type: 'filled' }
+  | { readonly type: 'rests' }
   /** The paced load has its first acknowledgement. */
   | { readonly type: 'paced' }
   | { readonly type: 'gathered' }

@@ -181,29 +181,38 @@ function lanesOf(clients: readonly LoadClient[], order: LoadOrder): readonly Ope
   });
 }
 
-async function load(order: LoadOrder): Promise<void> {
-  const { beginsPerSecond } = order;
+async function openLoad(order: LoadOrder) {
   const kubernetes = order.operation === 'kubernetes' ? new KubernetesLoad(order.targets) : null;
   const clients = kubernetes ? [] : await connectAll(order);
   await (kubernetes ? kubernetes.start() : prepare(clients, order));
   const lanes = kubernetes ? [kubernetes.update] : lanesOf(clients, order);
+  return { kubernetes, clients, lanes, histogram: new Histogram(), seconds: 0, cpuMicros: 0 };
+}
+
+/** The load of which a further slice will come. */
+let paused: Awaited<ReturnType<typeof openLoad>> | null = null;
+
+async function load(order: LoadOrder): Promise<void> {
+  const { beginsPerSecond } = order;
+  const open = paused ?? (await openLoad(order));
+  const { kubernetes, clients, lanes, histogram } = open;
+  paused = order.goesOn ? open : null;
   const loop =
     beginsPerSecond === null ? new ClosedLoop(lanes) : new OpenLoop(lanes, beginsPerSecond);
   await loop.run(order.warmMillis, null);
   report({ type: 'begins' });
-  const histogram = new Histogram();
   const cpuBefore = process.cpuUsage();
   const begunAt = performance.now();
   await loop.run(order.measuredMillis, histogram);
-  const seconds = (performance.now() - begunAt) / 1000;
+  open.seconds += (performance.now() - begunAt) / 1000;
   const { user, system } = process.cpuUsage(cpuBefore);
+  open.cpuMicros += user + system;
   await kubernetes?.end();
   const [p50, p99, p999] = [histogram.at(0.5), histogram.at(0.99), histogram.at(0.999)];
-  const { count: operations, max } = histogram;
-  const result = { operations, seconds, p50, p99, p999, max, cpuMicros: user + system };
-  report({ type: 'ends', result });
+  const [{ count: operations, max }, { seconds, cpuMicros }] = [histogram, open];
+  report({ type: 'ends', result: { operations, seconds, p50, p99, p999, max, cpuMicros } });
   await loop.end();
-  await Promise.all(clients.map((client) => client.close()));
+  if (!order.goesOn) await Promise.all(clients.map((client) => client.close()));
 }
 
 async function fill(order: FillOrder): Promise<void> {
@@ -241,6 +250,7 @@ async function obey(command: LoadCommand): Promise<void> {
     loading = loading.then(() => (command.type === 'load' ? load(command) : fill(command)));
     return loading;
   }
+  if (command.type === 'rest') return loading.then(() => report({ type: 'rests' }));
   if (command.type === 'killed') return pace?.killed(command.atMicros);
   if (command.type === 'stop') return pace?.stop();
   if (command.type === 'leave') return crowd?.leave().then(() => report({ type: 'left' }));

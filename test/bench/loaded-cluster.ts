@@ -7,7 +7,14 @@ import type { Scene } from '../demo/scene.ts';
 import type { Host } from '../support/process/servers.ts';
 import { LoadProcess } from './load-process.ts';
 import { type Cluster, type Contender, lookFor } from './peers/cluster.ts';
-import { measurePoint, type Point, recordBytes, type Sample, spread } from './points.ts';
+import {
+  type Measuring,
+  measurePoint,
+  type Point,
+  recordBytes,
+  type Sample,
+  spread,
+} from './points.ts';
 import { residentMiB } from './process-cost.ts';
 
 /** The loads before the first measured one. */
@@ -16,10 +23,14 @@ const warmUps = [spread('', 'mixed', 64), spread('', 'append', 64, { clients: 30
 /** Each lasts this long for each server. V8 and the JVM compile code on the same two cores. */
 const warmUpSeconds = 2;
 
+type Plan = readonly [Contender, size: number, hosts?: readonly Host[] | undefined];
+
 export class LoadedCluster {
   readonly contender: Contender;
   readonly cluster: Cluster;
   readonly load = new LoadProcess();
+  /** Why work with this cluster has failed, one line; null: none has. */
+  failure: string | null = null;
   readonly #scene: Scene;
   #isEnded = false;
 
@@ -29,25 +40,31 @@ export class LoadedCluster {
     this.cluster = cluster;
   }
 
-  /** Starts a cluster, works with it and ends it. @returns why that failed, or null */
-  static async run(
-    scene: Scene,
-    [contender, size, hosts]: readonly [Contender, number, (readonly Host[] | undefined)?],
-    work: (loaded: LoadedCluster) => Promise<void>,
-  ): Promise<string | null> {
+  /** Starts a cluster. If that fails, it has a `failure`. */
+  static async start(scene: Scene, [contender, size, hosts]: Plan): Promise<LoadedCluster> {
     const loaded = new LoadedCluster(scene, contender, await contender.cluster(size, hosts));
+    scene.atEnd(() => loaded[Symbol.asyncDispose]());
+    await loaded.attempt(() => loaded.#start());
+    return loaded;
+  }
+
+  /** Starts a cluster, works with it and ends it. @returns why that failed, or null */
+  static async run(scene: Scene, plan: Plan, work: (loaded: LoadedCluster) => Promise<void>) {
+    await using loaded = await LoadedCluster.start(scene, plan);
+    await loaded.attempt(() => work(loaded));
+    return loaded.failure;
+  }
+
+  /** Does the work, unless earlier work has failed. A failure ends the cluster. */
+  async attempt(work: () => Promise<unknown>): Promise<void> {
     try {
-      scene.atEnd(() => loaded.#end());
-      await loaded.#start();
-      await work(loaded);
-      return null;
+      if (this.failure === null) await work();
     } catch (error) {
-      if (scene.isEnding) throw error;
-      const reason = `${contender.name}, ${size} servers: ${(error as Error).message}`;
-      scene.reporter.fail(reason, '');
-      return reason;
-    } finally {
-      await loaded.#end();
+      if (this.#scene.isEnding) throw error;
+      const { contender, cluster } = this;
+      this.failure = `${contender.name}, ${cluster.servers.length} servers: ${(error as Error).message}`;
+      this.#scene.reporter.fail(this.failure, '');
+      await this[Symbol.asyncDispose]();
     }
   }
 
@@ -83,19 +100,18 @@ export class LoadedCluster {
     }
   }
 
-  /** @param begins see `Measuring` */
   async measure(
     point: Point,
     seconds: number,
     warmMillis = 500,
-    begins?: () => void,
+    more?: Pick<Measuring, 'begins' | 'slicing'>,
   ): Promise<Sample> {
     const { contender, load, cluster } = this;
     const targets = await this.targets();
     const leader = cluster.servers.find(({ address }) => address === targets[0])?.pid ?? 0;
     const pids = [leader, ...this.pids.filter((pid) => pid !== leader)];
     const { system } = contender;
-    return measurePoint(point, { system, targets, pids, load, seconds, warmMillis, begins });
+    return measurePoint(point, { system, targets, pids, load, seconds, warmMillis, ...more });
   }
 
   /** Puts so many keys with one prefix. */
@@ -114,7 +130,7 @@ export class LoadedCluster {
     await cluster.level();
   }
 
-  async #end(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.load.end();

@@ -92,7 +92,17 @@ export interface Measuring {
   readonly warmMillis: number;
   /** Called when the measured time begins. */
   readonly begins?: (() => void) | undefined;
+  /** Divides the time into slices, between which other systems have their turns.
+   * @default one slice */
+  readonly slicing?: { readonly slices: number; readonly inTurn: InTurn } | undefined;
 }
+
+/** Runs work when no other work of the same function does, in the order of the calls. */
+export type InTurn = <Result>(work: () => Promise<Result>) => Promise<Result>;
+
+/** Each slice but the first runs this long before it is measured, milliseconds: until the calls
+ * that began together have spread out. */
+const rampMillis = 200;
 
 /** Measures one point once, with fresh clients. */
 export async function measurePoint(point: Point, measuring: Measuring): Promise<Sample> {
@@ -100,39 +110,42 @@ export async function measurePoint(point: Point, measuring: Measuring): Promise<
   const { operation, isSpread = false, outstanding, beginsPerSecond = null } = point;
   const { clients = isSpread ? targets.length : 1 } = point;
   const { batchRecords, groupRecordsMax, valueBytes = recordBytes } = point;
-  const costs: (number | null)[] = [];
-  const threads: ReadonlyMap<string, number>[] = [];
-  const result = await load.measure(
-    {
-      type: 'load',
-      system,
-      clients,
-      isSpread,
-      targets,
-      operation,
-      outstanding,
-      beginsPerSecond,
-      batchRecords,
-      recordBytes: valueBytes,
-      groupRecordsMax,
-      warmMillis,
-      measuredMillis: seconds * 1000,
-    },
-    () => {
-      threads.push(threadSeconds(pids[0] ?? 0));
-      if (costs.push(cpuSeconds(pids)) === 1) measuring.begins?.();
-    },
-  );
-  const [before, after] = costs;
+  const atOnce: InTurn = (work) => work();
+  const { slices = 1, inTurn = atOnce } = measuring.slicing ?? {};
+  const order = {
+    ...{ system, clients, isSpread, targets, operation, outstanding, beginsPerSecond },
+    ...{ batchRecords, recordBytes: valueBytes, groupRecordsMax },
+    measuredMillis: (seconds * 1000) / slices,
+  };
+  // Each count is subtracted when a slice begins, and added when it ends.
+  let [sign, serverSeconds] = [1, 0];
+  const threads = new Map<string, number>();
+  const count = (): void => {
+    sign = -sign;
+    serverSeconds += sign * (cpuSeconds(pids) ?? Number.NaN);
+    for (const [id, all] of threadSeconds(pids[0] ?? 0)) {
+      threads.set(id, (threads.get(id) ?? 0) + sign * all);
+    }
+    if (sign < 0) measuring.begins?.();
+  };
+  const measureSlice = async (at: number): Promise<LoadResult> => {
+    const slice = { warmMillis: at === 1 ? warmMillis : rampMillis, goesOn: at < slices };
+    const soFar = await load.measure({ type: 'load', ...order, ...slice }, count);
+    await load.report({ type: 'rest' }, 'rests');
+    return soFar;
+  };
+  let result = await inTurn(() => measureSlice(1));
+  for (let at = 2; at <= slices; at++) result = await inTurn(() => measureSlice(at));
   const perOperation = (micros: number): number => micros / Math.max(1, result.operations);
-  const isKnown = typeof before === 'number' && typeof after === 'number';
-  const spent = [...(threads[1] ?? [])].map(([id, all]) => all - (threads[0]?.get(id) ?? 0));
+  const isKnown = !Number.isNaN(serverSeconds);
+  // A thread that has ended within a slice has a negative count.
+  const spent = [...threads.values()].filter((one) => one >= 0);
   return {
     ...result,
     leaderMicros: isKnown ? perOperation(spent.reduce((sum, one) => sum + one, 0) * 1e6) : null,
     threadMicros: isKnown ? perOperation(Math.max(...spent) * 1e6) : null,
     perSecond: result.operations / result.seconds,
-    serverMicros: isKnown ? perOperation((after - before) * 1e6) : null,
+    serverMicros: isKnown ? perOperation(serverSeconds * 1e6) : null,
     clientMicros: perOperation(result.cpuMicros),
   };
 }

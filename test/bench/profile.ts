@@ -49,6 +49,7 @@ async function profile(scene: Scene): Promise<void> {
   const moments: number[] = [];
   const order: LoadOrder = {
     type: 'load',
+    goesOn: false,
     system: (environment['SYSTEM'] || 'quorate') as LoadOrder['system'],
     targets: servers.running.map(({ address }) => address),
     operation,
