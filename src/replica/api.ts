@@ -211,6 +211,7 @@ export type StateView = Pick<
   | 'revision'
   | 'keyChanges'
   | 'freezeKeys'
+  | 'validateKeys'
   | 'streams'
   | 'znodes'
   | 'leases'

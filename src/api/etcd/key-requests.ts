@@ -268,8 +268,7 @@ export function txnResponse(header: Header, result: TxnResult, revision: number)
   return responsesOf(header, result);
 }
 
-/** Whether an operation has changed a key. */
-export function hasChanged(result: KeyResult): boolean {
+function hasChanged(result: KeyResult): boolean {
   if (result.kind === 'put') return true;
   if (result.kind === 'deleted') return result.count > 0;
   return result.kind === 'txn' && result.results.some(hasChanged);

@@ -39,7 +39,7 @@ import {
   txnResponse,
 } from './key-requests.ts';
 import type { LongRanges } from './long-ranges.ts';
-import { isCutShort, WholeRanges, withWholeLimits } from './whole-ranges.ts';
+import { isCutShort, WholeRanges } from './whole-ranges.ts';
 
 type KV = Handlers<KVDefinition>;
 
@@ -57,8 +57,8 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
           const header = context.header(revision);
           if (!isCutShort(op, result)) call.reply(rangeResponse(header, result));
           else if (op.sortBy !== 'key') {
-            wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
-              call.reply(rangeResponse(context.header(readAt), whole));
+            wholeRanges.complete(op, { result, revision }, call, (whole) => {
+              call.reply(rangeResponse(header, whole));
             });
           } else {
             const { count } = result;
@@ -139,27 +139,14 @@ function txnMethod(context: EtcdContext, wholeRanges: WholeRanges): KV['txn'] {
     rule: (request) => needOf(txnOp(request, Number.POSITIVE_INFINITY)),
     handle: (request, call) => {
       const op = txnOp(request, context.options.txnOpsMax);
-      const answer = (result: TxnResult, revision: number): void => {
-        wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
-          call.reply(txnResponse(context.header(readAt), whole, readAt));
-        });
-      };
-      if (!isReadOnly(op)) {
-        context.execute(withWholeLimits(limited(op, context), context), call, (reply) => {
-          const result = replyOf(reply, 'txn');
-          answer(result, result.revision);
-        });
-        return;
-      }
+      const answer = (result: TxnResult, revision: number): void =>
+        call.reply(txnResponse(context.header(revision), result, revision));
+      if (!isReadOnly(op)) return wholeRanges.write(limited(op, context), call, answer);
       const read = orFail(call, ({ revision, result }: KeysRead) => {
-        answer(replyOf(result, 'txn'), revision);
+        wholeRanges.complete(op, { result: replyOf(result, 'txn'), revision }, call, answer);
       });
-      context.replica.readKeys(
-        op,
-        consistencyOf(isSerializable(request), context),
-        read,
-        whileOpen(call),
-      );
+      const consistency = consistencyOf(isSerializable(request), context);
+      context.replica.readKeys(op, consistency, read, whileOpen(call));
     },
   };
 }

@@ -3,28 +3,30 @@
  * a transaction, and ranges that are not sorted by key. Each such range is read again from the
  * history, with higher limits.
  *
- * Invariant: a range sees the changes that its transaction has made before the range, and no
- * others. No response has a range that is cut short.
+ * Invariants: a range sees the changes that its transaction has made before the range, and no
+ * others. No response has a range that is cut short. A transaction whose ranges exceed the higher
+ * limits too writes nothing (state/keys/key-answers.ts).
  */
 
-import type { KeyResult } from '../../base/data.ts';
-import type { ErrorInfo } from '../../base/errors.ts';
+import type { KeyResult, RangeResult, TxnResult } from '../../base/data.ts';
 import { keyAnswerBytesMax } from '../../base/limits.ts';
 import { Semaphore } from '../../base/semaphore.ts';
-import type { KeysRead, Outcome } from '../../replica/api.ts';
+import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
+import type { StateView } from '../../replica/api.ts';
 import { keyCountOf } from '../../state/commands/built-commands.ts';
+import type { Reply } from '../../state/commands/commands.ts';
 import {
   isReadOnly,
   type KeyOp,
+  leavesOf,
   type RangeOp,
   type TxnOp,
   wholeRangesSince,
 } from '../../state/commands/key-commands.ts';
 import { replyOf } from '../common/api.ts';
-import { type Call, replyDropped, whileOpen } from '../grpc/methods.ts';
+import { type Call, noMemory, replyDropped, whileOpen } from '../grpc/methods.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
-import { hasChanged } from './key-requests.ts';
 
 /** The maximum number of keys that are read again for one response. The response is encoded in one
  * turn of the event loop, which must be shorter than an election timeout. */
@@ -36,32 +38,49 @@ const completingMax = 2;
 
 /** Whether a range has fewer keys than the client asked for, because they do not fit one read of
  * the store. etcd never cuts a range short, so clients would not notice the missing keys. */
-export function isCutShort(op: KeyOp, result: KeyResult): boolean {
-  if (op.op === 'range' && result.kind === 'range') {
-    return result.more && keyCountOf(result) !== (op.limit || -1);
-  }
-  if (op.op !== 'txn' || result.kind !== 'txn') return false;
-  const ops = result.succeeded ? op.success : op.failure;
-  return result.results.some((inner, at) => isCutShort(ops[at] as KeyOp, inner));
+export function isCutShort(op: RangeOp, result: RangeResult): boolean {
+  return result.more && keyCountOf(result) !== (op.limit || -1);
 }
 
-/** Gives the ranges of a transaction the limits up to which this server can complete them. The
- * state machine then writes nothing if they are larger. */
-export function withWholeLimits(txn: TxnOp, { replica, options }: EtcdContext): TxnOp {
-  if ((replica.state?.version ?? 0) < wholeRangesSince) return txn;
-  const whole = { keysMax, bytesMax: Math.floor(options.responseBytesMax) };
-  const limited = (op: KeyOp): KeyOp => {
-    if (op.op !== 'txn') return op.op === 'range' ? { whole, ...op } : op;
-    return { ...op, success: op.success.map(limited), failure: op.failure.map(limited) };
-  };
-  return limited(txn) as TxnOp;
+/** Gives the ranges of a transaction the limits up to which this server can complete them. */
+function withLimits(op: KeyOp, bytesMax: number): KeyOp {
+  if (op.op !== 'txn') return op.op === 'range' ? { whole: { keysMax, bytesMax }, ...op } : op;
+  const limited = (each: KeyOp): KeyOp => withLimits(each, bytesMax);
+  return { ...op, success: op.success.map(limited), failure: op.failure.map(limited) };
 }
 
-/** An operation, its result, and the store's revision after it. */
-interface Executed<Result> {
-  readonly op: RangeOp | TxnOp;
+/** Gets a whole result, and the store's revision after its operation. */
+type Done<Result> = (result: Result, revision: number) => void;
+
+/** A result in which the ranges that were cut short have no keys yet, so that it takes little
+ * memory while it waits. */
+class Incomplete<Result extends KeyResult> {
   readonly result: Result;
-  readonly revision: number;
+  /** The ranges without keys, each with the number of keys that were changed before it. */
+  readonly gaps: { range: RangeOp; gap: RangeResult; changes: number }[] = [];
+  changes = 0;
+  /** The bytes of the keys and values in the other ranges. */
+  bytes = 0;
+
+  constructor(op: KeyOp, result: Result) {
+    this.result = this.#withGaps(op, result) as Result;
+  }
+
+  #withGaps(op: KeyOp, result: KeyResult): KeyResult {
+    if (op.op === 'txn' && result.kind === 'txn') {
+      const ops = result.succeeded ? op.success : op.failure;
+      const results = result.results.map((one, at) => this.#withGaps(ops[at] as KeyOp, one));
+      return { kind: 'txn', succeeded: result.succeeded, results };
+    }
+    if (op.op !== 'range' || result.kind !== 'range') {
+      this.changes += result.kind === 'deleted' ? result.count : 1;
+    } else if (isCutShort(op, result)) {
+      const gap: RangeResult = { kind: 'range', keys: [], more: true, count: 0 };
+      this.gaps.push({ range: op, gap, changes: op.revision === 0 ? this.changes : 0 });
+      return gap;
+    } else for (const { key, value } of result.keys) this.bytes += key.length + value.length;
+    return result;
+  }
 }
 
 /** Completes ranges that the store has cut short, for a few responses at a time. */
@@ -73,122 +92,93 @@ export class WholeRanges {
     this.#context = context;
   }
 
-  /** Completes the ranges of a result and calls `done`, or fails the call. A read-only operation
-   * may be executed again, and then has a later revision. */
-  complete<Result extends KeyResult>(
-    executed: Executed<Result>,
-    call: Call<object>,
-    done: (result: Result, revision: number) => void,
-  ): void {
-    const { op, result, revision } = executed;
-    if (call.isClosed) return;
-    if (!isCutShort(op, result)) return done(result, revision);
-    const { replica, clock } = this.#context;
-    // A write cannot be repeated, so its result waits in memory for a permit, and counts against
-    // its client's limit. The result of a read is dropped during the wait, and read again. So no
-    // closure may refer to `executed` or `result`, or that result would stay in memory.
-    const written = isReadOnly(op) ? null : executed;
-    let endWait = (): void => undefined;
-    const finish = (first: Executed<Result>): void => {
-      const answer = orFail(call, (whole: Result) => {
-        if (!isCutShort(op, whole)) return done(whole, first.revision);
-        // The state machine rejects nearly all such writes (`withWholeLimits`). For the others,
-        // `tooManyKeys` would tell the client that nothing was written.
-        call.fail(hasChanged(whole) ? etcdErrors.rangesLost : etcdErrors.tooManyKeys);
-      });
-      withWholeRanges(this.#context, first, (outcome) => {
-        clock.afterTurn(permit.release);
-        answer(outcome);
-      });
-    };
-    const readAgain = (outcome: Outcome<KeysRead>): void => {
-      if (outcome.ok) return finish({ op, ...outcome.value } as Executed<Result>);
-      permit.release();
-      call.fail(etcdError(outcome.error));
-    };
-    const permit = this.#completing.permit(() => {
-      call.onCancelled(() => undefined);
-      endWait();
-      // A stale read is enough, because this server's state is at least as new as at the first
-      // read.
-      if (written === null) replica.readKeys(op, 'stale', readAgain, whileOpen(call));
-      else finish(written);
-    });
-    if (permit.acquire()) return finish(executed);
-    if (written !== null) {
-      if (call.account?.tryReserveKept(keyAnswerBytesMax) === false) {
-        permit.release();
-        return call.fail(replyDropped);
-      }
-      const endHold = replica.state?.keyChanges.hold(revision - 1);
-      endWait = () => {
-        endHold?.();
-        call.account?.releaseKept(keyAnswerBytesMax);
+  /** Executes a transaction that may write, and calls `done` with all keys of its ranges. */
+  write(txn: TxnOp, call: Call<object>, done: Done<TxnResult>): void {
+    const { replica, options } = this.#context;
+    const propose = (op: TxnOp): void => {
+      // A compaction may come before the reply does. The transaction itself can cause one.
+      const release = this.#hold(op, replica.revision);
+      const answer = (reply: Reply): void => {
+        const result = replyOf(reply, 'txn');
+        this.complete(op, { result, revision: result.revision }, call, done);
+        release?.();
       };
-    }
-    call.onCancelled(() => {
-      endWait();
-      permit.release();
+      this.#context.execute(op, call, answer, (error) => {
+        release?.();
+        call.fail(etcdError(error));
+      });
+    };
+    const op = withLimits(txn, Math.floor(options.responseBytesMax)) as TxnOp;
+    const isChecked = (replica.state?.version ?? 0) >= wholeRangesSince;
+    if (isChecked || leavesOf(op).every((leaf) => leaf.op !== 'range')) return propose(op);
+    // Version 2 of the state machine does not check ranges, so this server does that beforehand.
+    const check = orFail(call, (state: StateView) => {
+      const error = state.validateKeys(op);
+      if (error === null) propose(txn);
+      else call.fail(etcdError(error));
     });
+    replica.readState(check, whileOpen(call));
   }
-}
 
-/**
- * Reads the ranges that were cut short again, and passes the completed result to `done`. A range
- * stays cut short if it exceeds the higher limits too. If a read fails after a write, the error is
- * TIMEOUT: other errors would tell the client that nothing was written.
- */
-export function withWholeRanges<Result extends KeyResult>(
-  { replica, clock, options }: EtcdContext,
-  { op, result, revision }: Executed<Result>,
-  done: (outcome: Outcome<Result>) => void,
-): void {
-  if (!isCutShort(op, result)) return done({ ok: true, value: result });
-  const cut: { range: RangeOp; found: KeyResult; changes: number }[] = [];
-  let changes = 0;
-  const find = (each: KeyOp, found: KeyResult): void => {
-    if (each.op === 'txn' && found.kind === 'txn') {
-      const ops = found.succeeded ? each.success : each.failure;
-      for (const [at, inner] of found.results.entries()) find(ops[at] as KeyOp, inner);
-    } else if (found.kind === 'put') changes += 1;
-    else if (found.kind === 'deleted') changes += found.count;
-    else if (each.op === 'range' && isCutShort(each, found))
-      cut.push({ range: each, found, changes });
-  };
-  find(op, result);
-  const before = changes > 0 ? revision - 1 : revision;
-  const whole = new Map<KeyResult, KeyResult>();
-  const completed = (found: KeyResult): KeyResult =>
-    found.kind === 'txn'
-      ? { ...found, results: found.results.map(completed) }
-      : (whole.get(found) ?? found);
-  const left = { keysMax, bytesMax: options.responseBytesMax };
-  const oldest = Math.min(...cut.map(({ range }) => range.revision || before));
-  const release = replica.state?.keyChanges.hold(oldest);
-  const finish = (error?: ErrorInfo): void => {
-    release?.();
-    if (error === undefined) done({ ok: true, value: completed(result) as Result });
-    else done({ ok: false, error: changes > 0 ? { ...error, code: 'TIMEOUT' } : error });
-  };
-  const readNext = (): void => {
-    const next = cut[whole.size];
-    if (next === undefined) return finish();
-    const { range, found } = next;
-    const local = { ...left, changes: range.revision === 0 ? next.changes : 0 };
-    replica.readKeys(
-      { ...range, revision: range.revision || before, local, page: 'next' },
-      'stale',
-      (outcome) => {
-        if (!outcome.ok) return finish(outcome.error);
-        if (isCutShort(range, outcome.value.result)) return finish();
-        const again = replyOf(outcome.value.result, 'range');
-        whole.set(found, again);
+  /** Completes the ranges of a result and calls `done`, or fails the call. After a write, no error
+   * may tell the client that nothing was written. */
+  complete<Result extends KeyResult>(
+    op: RangeOp | TxnOp,
+    { result, revision }: { readonly result: Result; readonly revision: number },
+    call: Call<object>,
+    done: Done<Result>,
+  ): void {
+    // No closure may refer to `result`, or it would stay in memory during the wait for a permit.
+    const part = new Incomplete(op, result);
+    if (part.gaps.length === 0) return done(result, revision);
+    if (call.isClosed) return;
+    const { replica, clock, options } = this.#context;
+    const hasWritten = part.changes > 0;
+    const before = revision - Number(hasWritten);
+    const release = this.#hold(op, before);
+    const left = { keysMax, bytesMax: options.responseBytesMax };
+    let keptBytes = 0;
+    const end = (error?: GrpcError): void => {
+      release?.();
+      call.account?.releaseKept(keptBytes);
+      keptBytes = 0;
+      clock.afterTurn(permit.release);
+      if (error !== undefined) call.fail(error);
+    };
+    const readNext = (): void => {
+      const next = part.gaps.shift();
+      if (next === undefined || call.isClosed) end();
+      if (call.isClosed) return;
+      if (next === undefined) return done(part.result, revision);
+      const { range, gap, changes } = next;
+      const at = { revision: range.revision || before, local: { ...left, changes } };
+      replica.readKeys({ ...range, ...at, page: 'next' }, 'stale', (outcome) => {
+        if (!outcome.ok) return end(hasWritten ? etcdErrors.timedOut : etcdError(outcome.error));
+        const whole = Object.assign(gap, replyOf(outcome.value.result, 'range'));
+        // Version 2 writes if other clients have enlarged a range since the check in `write`.
+        if (isCutShort(range, whole))
+          return end(etcdErrors[hasWritten ? 'rangesLost' : 'tooManyKeys']);
         // Only a transaction has further ranges to read, and its keys are never encoded.
-        left.keysMax -= again.keys.length;
-        for (const { key, value } of again.keys) left.bytesMax -= key.length + value.length;
+        left.keysMax -= whole.keys.length;
+        for (const { key, value } of whole.keys) left.bytesMax -= key.length + value.length;
         clock.afterTurn(readNext);
-      },
-    );
-  };
-  readNext();
+      });
+    };
+    const permit = this.#completing.permit(readNext);
+    if (permit.acquire()) return readNext();
+    // The keys in the reply to a write are views of the leader's whole message.
+    const bytes = isReadOnly(op) ? part.bytes : keyAnswerBytesMax;
+    if (call.account?.tryReserveKept(bytes) === false)
+      return end(hasWritten ? replyDropped : noMemory);
+    keptBytes = bytes;
+    call.onCancelled(() => end());
+  }
+
+  /** Keeps `revision`, and the revisions that the ranges of `op` name, readable despite
+   * compactions. @returns a function that ends the hold */
+  #hold(op: KeyOp, revision: number) {
+    const named = leavesOf(op).map((leaf) => (leaf.op === 'range' && leaf.revision) || revision);
+    const oldest = named.reduce((a, b) => Math.min(a, b), revision);
+    return this.#context.replica.state?.keyChanges.hold(oldest);
+  }
 }

@@ -51,10 +51,6 @@ interface Found {
   readonly count: number | null;
 }
 
-/** What becomes of an answer. `sent`: it is soon dropped, so its values need not be copied.
- * `measured`: only `size` is called, so no value is read for it. */
-type Use = 'kept' | 'sent' | 'measured';
-
 /** A range query that is answered in steps, at one revision. */
 export class KeyScan {
   readonly #keys: KeyValues;
@@ -62,7 +58,7 @@ export class KeyScan {
   readonly #span: KeySpan;
   readonly #limit: number;
   readonly #bytesMax: number;
-  readonly #use: Use;
+  readonly #use: 'kept' | 'sent';
   /** Has the keys of the answer so far, if they are asked for as protobuf. Otherwise it is null,
    * and `#versions` has the keys. */
   readonly #encoder: KeyEncoder | null;
@@ -81,8 +77,9 @@ export class KeyScan {
 
   /**
    * @param bytesMax the most bytes in the answer.
+   * @param use `sent`: the answer is soon dropped, so its values need not be copied
    */
-  constructor(keys: KeyValues, op: RangeOp, bytesMax: number, use: Use = 'kept') {
+  constructor(keys: KeyValues, op: RangeOp, bytesMax: number, use: 'kept' | 'sent' = 'kept') {
     this.#use = use;
     this.#keys = keys;
     this.#op = op;
@@ -131,14 +128,6 @@ export class KeyScan {
     return null;
   }
 
-  /** Runs the whole scan. Returns the size of its answer; null: the answer is cut short. */
-  size(): { count: number; bytes: number } | null {
-    const { more } = this.step(Number.POSITIVE_INFINITY) as RangeResult;
-    const count = this.#versions.length;
-    if (more && count !== (this.#op.limit || -1)) return null;
-    return { count, bytes: this.#versions.reduce((sum, one) => sum + this.#bytesOf(one), 0) };
-  }
-
   /** Abandons an unfinished scan, so that its revision can be compacted. */
   close(): void {
     this.#release?.();
@@ -146,17 +135,16 @@ export class KeyScan {
 
   *#answer(): Steps<RangeResult> {
     const { reader } = this.#keys;
-    const { countOnly, keysOnly, end, local } = this.#op;
-    const order = this.#order();
+    const { countOnly, keysOnly, end, local, sortBy } = this.#op;
     let found: Found;
     if (end === null) found = this.#single();
     else if (countOnly) found = { more: false, count: null };
-    else found = yield* order === null ? this.#byKey() : this.#sorted(order);
+    else found = yield* sortBy === 'key' ? this.#byKey() : this.#sorted();
     const count = found.count ?? (local?.noCount ? 0 : yield* this.#count());
     const { more } = found;
     const encoded = this.#encoder?.finish();
     if (encoded !== undefined) return { kind: 'range', keys: [], encoded, more, count };
-    const versions = this.#use === 'measured' ? [] : this.#versions;
+    const versions = this.#versions;
     const isCopied = keysOnly || this.#use === 'kept';
     const keys = isCopied ? reader.keyValuesOf(versions, !keysOnly) : reader.viewsOf(versions);
     return { kind: 'range', keys, more, count };
@@ -169,23 +157,11 @@ export class KeyScan {
       this.#encoder.add(version, this.#op.keysOnly ? noBytes : this.#keys.reader.valueOf(version));
   }
 
-  /** Returns the comparator for the requested sort order; null: sort by key. Ties go by ascending
-   * key. */
-  #order(): VersionOrder | null {
-    const { sortBy, descending } = this.#op;
-    if (sortBy === 'key') return null;
-    this.#values = new ValueOrder(this.#keys.reader);
-    const order: VersionOrder =
-      sortBy === 'value' ? this.#values.compare : (a, b) => a[fieldOf[sortBy]] - b[fieldOf[sortBy]];
-    return (a, b) =>
-      (descending ? order(b, a) : order(a, b)) || (a.key < b.key ? -1 : Number(a !== b));
-  }
-
   #single(): Found {
     const version = this.#keys.reader.get(this.#span.from, this.#position);
     if (version === null) return { more: false, count: 0 };
     const isWanted = !this.#op.countOnly && isAskedFor(version, this.#op);
-    const more = isWanted && this.#isTooMuch(1, this.#bytesOf(version));
+    const more = isWanted && this.#isTooMuch(1, bytesIn(this.#op, version));
     if (isWanted && !more) this.#add(version);
     return { more, count: 1 };
   }
@@ -200,7 +176,7 @@ export class KeyScan {
     const take = (version: KeyVersion | null): boolean => {
       if (version !== null) count += 1;
       if (version !== null && isAskedFor(version, op)) {
-        bytes += this.#bytesOf(version);
+        bytes += bytesIn(this.#op, version);
         more = this.#isTooMuch(++taken, bytes);
         if (more) return false;
         this.#add(version);
@@ -216,9 +192,11 @@ export class KeyScan {
     return { more, count };
   }
 
-  /** Answers a query that is not sorted by key: reads all keys, and keeps the first keys in `order`
-   * that fit into the answer. */
-  *#sorted(order: VersionOrder): Steps<Found> {
+  /** Answers a query that is not sorted by key: reads all keys, and keeps the first keys in its
+   * order that fit into the answer. */
+  *#sorted(): Steps<Found> {
+    this.#values = new ValueOrder(this.#keys.reader);
+    const order = orderOf(this.#op, this.#values);
     const first = new sortedBTree.default<KeyVersion, undefined>(undefined, order);
     /** The earliest key in sort order that did not fit. Later keys must be dropped too, even if
      * they are small enough, or the answer would have a gap. */
@@ -226,16 +204,16 @@ export class KeyScan {
     let bytes = 0;
     let count = 0;
     for (const version of this.#keys.reader.list(this.#span, this.#position)) {
-      yield workOf(version) + (this.#values?.takeWork() ?? 0);
+      yield workOf(version) + this.#values.takeWork();
       if (version === null) continue;
       count += 1;
       if (!isAskedFor(version, this.#op) || (dropped && order(version, dropped) > 0)) continue;
       first.set(version, undefined);
-      bytes += this.#bytesOf(version);
+      bytes += bytesIn(this.#op, version);
       while (this.#isTooMuch(first.size, bytes)) {
         dropped = first.maxKey() as KeyVersion;
         first.delete(dropped);
-        bytes -= this.#bytesOf(dropped);
+        bytes -= bytesIn(this.#op, dropped);
       }
     }
     for (const version of first.keysArray()) this.#add(version);
@@ -265,10 +243,6 @@ export class KeyScan {
     return count;
   }
 
-  #bytesOf({ key, valueBytes }: KeyVersion): number {
-    return answerBytesOf(key, this.#op.keysOnly ? 0 : valueBytes);
-  }
-
   /** Whether `count` keys with `bytes` bytes exceed the limits of the answer. A page of a listing
    * always has room for one key, or the listing could never continue. */
   #isTooMuch(count: number, bytes: number): boolean {
@@ -283,7 +257,22 @@ function workOf(version: KeyVersion | null): number {
 
 type VersionOrder = (a: KeyVersion, b: KeyVersion) => number;
 
-function isAskedFor({ modRevision, createRevision }: KeyVersion, op: RangeOp): boolean {
+/** Returns the comparator for the sort order of a range. Ties go by ascending key. */
+export function orderOf({ sortBy, descending }: RangeOp, values: ValueOrder): VersionOrder {
+  const byKey: VersionOrder = (a, b) => (a.key < b.key ? -1 : Number(a !== b));
+  let order = values.compare;
+  if (sortBy === 'key') order = byKey;
+  else if (sortBy !== 'value') order = (a, b) => a[fieldOf[sortBy]] - b[fieldOf[sortBy]];
+  return (a, b) => (descending ? order(b, a) : order(a, b)) || byKey(a, b);
+}
+
+/** The bytes that a key takes in the answer to a range. */
+export function bytesIn({ keysOnly }: RangeOp, { key, valueBytes }: KeyVersion): number {
+  return answerBytesOf(key, keysOnly ? 0 : valueBytes);
+}
+
+/** Whether a key passes the filters of a range. */
+export function isAskedFor({ modRevision, createRevision }: KeyVersion, op: RangeOp): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = op;
   return (
     modRevision >= minModRevision &&
@@ -302,7 +291,7 @@ const comparedBytesPerKey = 512;
  * Invariant: between two calls of `release`, a value is read at most twice, however often it is
  * compared. The caller limits the memory of that by `takeWork`, or by the size of the range.
  */
-class ValueOrder {
+export class ValueOrder {
   readonly #reader: KeyReader;
   /** The first bytes of each long value. They decide most comparisons, without the whole value. */
   readonly #beginnings = new WeakMap<KeyVersion, Uint8Array>();
@@ -333,8 +322,10 @@ class ValueOrder {
   }
 
   #beginningOf(version: KeyVersion): Uint8Array {
-    const known = version.inline ?? this.#beginnings.get(version);
-    if (known !== undefined) return known;
+    // In the draft of a transaction, long values are inline too.
+    const isLong = version.valueBytes > inlineBytesMax;
+    const known = isLong ? this.#beginnings.get(version) : version.inline;
+    if (known) return known;
     const beginning = new Uint8Array(this.#read(version).subarray(0, inlineBytesMax + 1));
     this.#beginnings.set(version, beginning);
     return beginning;

@@ -40,7 +40,7 @@ import { floorAt, numbersBehind } from '../new-cluster.ts';
 import type { Groups } from '../queues/groups.ts';
 import type { StatePart } from '../state-part.ts';
 import type { Streams } from '../streams/streams.ts';
-import { type ChosenRange, validateRanges, type WrittenKey } from './key-answers.ts';
+import { type DraftOp, validateRanges } from './key-answers.ts';
 import type { KeyReader } from './key-reader.ts';
 import { KeyScan, validateRevision } from './key-scan.ts';
 import { SpanSet, spanOf } from './key-span.ts';
@@ -74,6 +74,8 @@ export interface TransactionParts {
   readonly streams: Pick<Streams, 'validateAppends' | 'appendAll'>;
   readonly groups: Pick<Groups, 'validateHolder' | 'acknowledge'>;
   readonly version: { readonly version: number };
+  /** Only tests have another limit for a reply. @default `keyAnswerBytesMax` */
+  readonly answerBytesMax?: number;
 }
 
 /** Stands in for the log entry of an operation that only reads. */
@@ -89,12 +91,13 @@ export class KeyTransactions implements StatePart<KeyCommand> {
    * key's value. */
   #copiedBytesLeft = 0;
   /** Working state of the current command: its log entry, the number of leases that it grants, the
-   * key writes and reads checked so far, the ranges whose deleted keys it returns, its appends, and
-   * the results of the appends that `#run` has not reached yet, in reverse order. */
+   * key writes checked so far, whether it has a range that must be whole, the ranges whose deleted
+   * keys it returns, its appends, and the results of the appends that `#run` has not reached yet,
+   * in reverse order. */
   #meta = noEntry;
   #newLeases = 0;
-  readonly #written: WrittenKey[] = [];
-  readonly #ranges: ChosenRange[] = [];
+  readonly #written: { readonly key: ByteText; readonly valueBytes: number }[] = [];
+  #hasWholeRange = false;
   #returned: SpanSet | null = null;
   readonly #appends: AppendOp[] = [];
   #appended: AppendOpResult[] = [];
@@ -139,7 +142,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
   /** Executes an operation. If the operation writes, the caller must call `KeyValues.commit`
    * afterwards. */
   evaluate(asked: KeyOp, meta: ApplyMeta = noEntry): KeyResult | ErrorInfo {
-    const step = this.#check(asked);
+    const step = this.check(asked);
     if ('code' in step) return step;
     this.#meta = meta;
     if (this.#appends.length > 0) {
@@ -149,7 +152,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
   }
 
   /** Chooses the branches of a transaction, and checks the chosen operations, without any write. */
-  #check(asked: KeyOp): Step | ErrorInfo {
+  check(asked: KeyOp): Step | ErrorInfo {
     const op = numbered(asked, this.#keys.revision + 1);
     const malformed = validateKeyOp(op);
     if (malformed !== null) return malformed;
@@ -158,15 +161,17 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     const step = this.#choose(op);
     const appends = this.#appends;
     if (appends.length > 0) appends.length = 0;
-    this.#answerBytesLeft = keyAnswerBytesMax;
+    this.#answerBytesLeft = this.#parts.answerBytesMax ?? keyAnswerBytesMax;
     this.#copiedBytesLeft = commandBytesMax;
     this.#newLeases = 0;
+    this.#hasWholeRange = false;
     // If a single put has both a missing lease and another error, etcd reports the missing lease.
     // So the lease is checked first.
     const leaseError = step.op === 'put' ? this.#validateLease(step.put) : null;
-    const error =
-      leaseError ?? this.#errorOf(step) ?? this.#validateWrite() ?? this.#validateRanges(step);
-    if (this.#ranges.length > 0) this.#ranges.length = 0;
+    let error = leaseError ?? this.#errorOf(step) ?? this.#validateWrite();
+    if (this.#hasWholeRange && writes(step)) {
+      error ??= validateRanges(this.#keys, this.#draftOf(step), this.#answerBytesLeft);
+    }
     this.#returned = null;
     if (this.#written.length > 0) this.#written.length = 0;
     return (
@@ -237,7 +242,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
       case 'acknowledge':
         return this.#parts.groups.validateHolder(step);
       case 'range':
-        this.#ranges.push({ op: step, writes: this.#written.length });
+        this.#hasWholeRange = !!step.whole || this.#parts.version.version >= wholeRangesSince;
         return validateRevision(this.#keys, step.revision);
       case 'deleteRange':
         return step.prevKv ? this.#validateDeletion(step) : null;
@@ -305,10 +310,13 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return this.#answerBytesLeft < 0 ? tooLargeAnswer : null;
   }
 
-  #validateRanges(step: Step): ErrorInfo | null {
-    const isChecked = this.#ranges.length > 0 && this.#parts.version.version >= wholeRangesSince;
-    if (!isChecked || !writes(step)) return null;
-    return validateRanges(this.#keys, this.#ranges, this.#written, this.#answerBytesLeft);
+  /** The chosen operations on keys, in their order. An `add` becomes a put of its sum. */
+  #draftOf(step: Step): DraftOp[] {
+    if (step.op === 'branch') return step.steps.flatMap((each) => this.#draftOf(each));
+    if (step.op === 'append' || step.op === 'acknowledge') return [];
+    if (step.op !== 'add') return [step.op === 'put' ? step.put : step];
+    const sum = step.amount + numberIn(this.#keys.get(byteText(step.key)));
+    return [{ op: 'put', key: step.key, value: textBytes(String(sum)) }];
   }
 
   #validateAdd({ key, amount, ttlMillis }: AddOp): ErrorInfo | null {
@@ -374,7 +382,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
   #add({ key, amount, ttlMillis }: AddOp): KeyResult {
     const text = byteText(key);
     const old = this.#keys.get(text);
-    const value = amount + (old === null ? 0 : numberIn(old));
+    const value = amount + numberIn(old);
     this.#keys.put(text, textBytes(String(value)), old?.lease ?? this.#leaseFor(ttlMillis) ?? 0);
     return { kind: 'added', value };
   }
@@ -435,8 +443,10 @@ function writes(step: Step): boolean {
   return step.op === 'branch' ? step.steps.some(writes) : step.op !== 'range';
 }
 
-/** Parses a key's value as a decimal integer; NaN: the value is no such number. */
-function numberIn(version: KeyVersion): number {
+/** Parses a key's value as a decimal integer; NaN: the value is no such number. A missing key
+ * counts as 0. */
+function numberIn(version: KeyVersion | null): number {
+  if (version === null) return 0;
   const text = version.valueBytes > numberCharsMax ? '' : byteText(version.inline ?? noBytes);
   return /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
 }

@@ -6,7 +6,11 @@
 import * as assert from 'uvu/assert';
 import type { KeyResult } from '../../../src/base/data.ts';
 import type { ErrorInfo } from '../../../src/base/errors.ts';
-import { type KeyOp, wholeRangesSince } from '../../../src/state/commands/key-commands.ts';
+import {
+  type KeyOp,
+  type TxnOp,
+  wholeRangesSince,
+} from '../../../src/state/commands/key-commands.ts';
 import { FrozenKeys } from '../../../src/state/keys/frozen-keys.ts';
 import { liveOf } from '../../../src/state/keys/key-index.ts';
 import { KeyTransactions, type TransactionParts } from '../../../src/state/keys/key-transaction.ts';
@@ -51,12 +55,18 @@ export class Store {
   readonly #sizes: KeySizes | undefined;
   readonly #transactions: KeyTransactions;
 
-  constructor(sizes: 'tiny' | 'usual' | KeySizes = 'usual', disk = new MemoryStore()) {
+  /** @param answerBytesMax @default the limit of real servers */
+  constructor(
+    sizes: 'tiny' | 'usual' | KeySizes = 'usual',
+    disk = new MemoryStore(),
+    answerBytesMax?: number,
+  ) {
     this.#sizes = sizes === 'tiny' ? tinySizes : sizes === 'usual' ? undefined : sizes;
     this.disk = disk;
     this.rows = new Rows(disk);
     this.keys = new KeyValues({ rows: this.rows, leases, policy: this.policy }, this.#sizes);
-    const parts = { leases, version: { version: wholeRangesSince } } as unknown as TransactionParts;
+    const version = { version: wholeRangesSince };
+    const parts = { leases, version, answerBytesMax } as unknown as TransactionParts;
     this.#transactions = new KeyTransactions(this.keys, parts);
   }
 
@@ -80,6 +90,12 @@ export class Store {
     assert.ok(reply.kind === 'put' || reply.kind === 'deleted' || reply.kind === 'txn');
     assert.is(reply.revision, this.keys.revision);
     return modelResult(reply);
+  }
+
+  /** The error with which a transaction would be rejected. */
+  check(op: TxnOp): ErrorInfo | null {
+    const step = this.#transactions.check(op);
+    return 'code' in step ? step : null;
   }
 
   /** Deletes the keys of a lease. With unusual sizes, it sweeps after a preparation.

@@ -1,6 +1,6 @@
 /**
- * A transaction that writes and reads more than one answer holds, at a server that gets the reply
- * of the leader before it has applied the entry.
+ * A transaction of etcd whose ranges exceed one answer of the store returns all of them, or writes
+ * nothing: under both versions of the state machine, and at a server that lags or compacts.
  */
 
 import { test } from 'uvu';
@@ -8,131 +8,182 @@ import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
 import { replyOf } from '../../../../src/api/common/api.ts';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
-import { etcdError, etcdErrors } from '../../../../src/api/etcd/etcd-errors.ts';
-import {
-  WholeRanges,
-  withWholeLimits,
-  withWholeRanges,
-} from '../../../../src/api/etcd/whole-ranges.ts';
+import { etcdErrors } from '../../../../src/api/etcd/etcd-errors.ts';
+import { WholeRanges } from '../../../../src/api/etcd/whole-ranges.ts';
+import { replyDropped } from '../../../../src/api/grpc/methods.ts';
+import type { KeyResult } from '../../../../src/base/data.ts';
 import type { ErrorInfo } from '../../../../src/base/errors.ts';
 import { mebibyte } from '../../../../src/base/text/units.ts';
 import { localReads } from '../../../../src/replica/reads/local-reads.ts';
 import type { Replica } from '../../../../src/replica/replica.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { TxnOp } from '../../../../src/state/commands/key-commands.ts';
 import { machineVersions } from '../../../../src/state/versions.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { Bench, text } from '../../../support/state/fixtures.ts';
+import { Bench } from '../../../support/state/fixtures.ts';
 import { put, range, remove, txn } from '../../../support/state/key-ops.ts';
 
-const op = txn([], [put('x', 'new'), remove('a'), range('a', { end: text('z') })]);
+const large = 'v'.repeat(1_000_000);
+const op = txn([], [put('x', 'new'), remove('a'), range('a..z')]);
+const takeAll = txn([], [txn([], [range('a..z')]), remove('a..z')]);
+const { tooManyKeys, rangesLost, timedOut } = etcdErrors;
 
-/** The keys of the range, or the error. @param barrier how the server's wait for the entry ends */
-function answered(barrier: ErrorInfo | null): string {
-  const [leader, follower, clock] = [new Bench(), new Bench(), new FakeClock()];
-  for (const bench of [leader, follower]) {
-    for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
-  }
-  const within = (_age: number, open: (error: ErrorInfo | null) => void): void => {
-    if (barrier === null) follower.apply({ ...op, tag: null });
-    open(barrier);
-  };
-  const value = {
-    machine: follower.machine,
-    reads: { within },
-    stopped: null,
-  } as unknown as Replica;
-  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
-  const context = { replica, clock, options: { responseBytesMax: 1e8 } } as unknown as EtcdContext;
-  const result = replyOf(leader.apply({ ...op, tag: null }), 'txn');
-  let answer = 'none';
-  withWholeRanges(context, { op, result, revision: result.revision }, (outcome) => {
-    const results = outcome.ok ? outcome.value.results : [];
-    const keys = results.flatMap((one) => (one.kind === 'range' ? one.keys : []));
-    answer = outcome.ok ? Buffer.concat(keys.map(({ key }) => key)).toString() : outcome.error.code;
-  });
-  clock.settle();
-  return answer;
+/** A machine with the keys `a` to `g`, of which one answer has room for four. */
+function filled(version = 3): Bench {
+  const bench = new Bench();
+  bench.apply({ op: 'raiseVersion', version });
+  for (const key of 'abcdefg') bench.put(key, large);
+  return bench;
 }
 
-test('a range shows the writes of its transaction', () => {
-  assert.is(answered(null), 'bcdefgx');
+function keysOf(result: KeyResult): string {
+  if (result.kind === 'txn') return result.results.map(keysOf).join('');
+  return result.kind === 'range' ? Buffer.concat(result.keys.map(({ key }) => key)).toString() : '';
+}
+
+/** A server, and how its calls have ended: with the keys of their ranges, or with an error. */
+class Server {
+  readonly clock = new FakeClock();
+  readonly ends: string[] = [];
+  readonly cancels: (() => void)[] = [];
+  readonly bench: Bench;
+  readonly #ranges: WholeRanges;
+  /** What happens at a read barrier, and before and after a proposed command is applied. */
+  barrier = (): ErrorInfo | null => null;
+  before = (): unknown => null;
+  after = (): unknown => null;
+
+  constructor(bench: Bench, responseBytesMax = 1e8) {
+    const [{ machine }, { clock }] = [bench, this];
+    const within = (_age: number, open: (error: ErrorInfo | null) => void) => open(this.barrier());
+    const value = { machine, reads: { within }, stopped: null } as unknown as Replica;
+    const reads = localReads({ clock, serving: () => ({ ok: true, value }) });
+    const replica = { ...reads, state: machine, revision: machine.revision };
+    const execute: EtcdContext['execute'] = (untagged, _call, done, failed) => {
+      const command = decodeCommand(encodeCommand({ ...(untagged as TxnOp), tag: null }));
+      assert.ok(machineVersions.neededBy(command) <= machine.version);
+      this.before();
+      const reply = bench.apply(command);
+      this.after();
+      if (reply.kind === 'rejected') failed?.(reply.error);
+      else done(reply);
+    };
+    this.bench = bench;
+    this.#ranges = new WholeRanges({
+      replica,
+      clock,
+      execute,
+      options: { responseBytesMax },
+    } as never);
+  }
+
+  /** Completes the result of a transaction that `leader` executes. */
+  complete(each: TxnOp, leader = this.bench, account?: object): void {
+    const result = replyOf(leader.apply({ ...each, tag: null }), 'txn');
+    const executed = { result, revision: result.revision };
+    this.#ranges.complete(each, executed, this.#call(account), this.#done);
+  }
+
+  /** @returns how the call has ended, and the number of keys that are left */
+  write(each: TxnOp): readonly [string, number] {
+    this.#ranges.write(each, this.#call(), this.#done);
+    return [this.settled().join(), this.bench.machine.keyCount];
+  }
+
+  settled(): readonly string[] {
+    this.clock.settle();
+    return this.ends;
+  }
+
+  readonly #done = (result: KeyResult) => void this.ends.push(keysOf(result));
+
+  #call(account?: object) {
+    const fail = ({ message }: Error) => this.ends.push(message);
+    return { account, fail, onCancelled: (then: never) => this.cancels.push(then) } as never;
+  }
+}
+
+for (const version of [2, 3]) {
+  test(`under version ${version}, a write returns all keys of its ranges, or changes nothing`, () => {
+    const write = (each: TxnOp, bytesMax: number) =>
+      new Server(filled(version), bytesMax).write(each);
+    assert.equal(write(takeAll, 8e6), ['abcdefg', 0]);
+    assert.equal(write(takeAll, 6e6), [tooManyKeys.message, 7]);
+    assert.equal(write(txn([], [remove('a..c'), range('a..z')]), 6e6), ['cdefg', 5]);
+    assert.equal(write(txn([], [remove('a..z'), range('a..z')]), 6e6), ['', 0]);
+    // The deletion moves the limit from six small keys to the large ones.
+    const server = new Server(filled(version), 6e6);
+    for (const key of '123456') server.bench.put(key, '');
+    const shifted = txn([], [remove('1..7'), range('1..z', { limit: 6 })]);
+    assert.equal(server.write(shifted), [tooManyKeys.message, 13]);
+  });
+}
+
+test('a range that grows on its way to the log is refused, or under version 2 reported', () => {
+  const outcomes = [3, 2].map((version) => {
+    const server = new Server(filled(version), 8e6);
+    server.before = () => server.bench.put('h', large + large);
+    return server.write(takeAll);
+  });
+  assert.equal(outcomes, [
+    [tooManyKeys.message, 8],
+    [rangesLost.message, 0],
+  ]);
+});
+
+test('deleted keys are returned, although they are compacted before the reply arrives', () => {
+  const server = new Server(filled());
+  const { bench } = server;
+  server.after = () => {
+    bench.put('z', '');
+    bench.apply({ op: 'compactKeys', revision: bench.machine.revision, tag: null });
+    while (bench.machine.sweep());
+  };
+  assert.equal(server.write(takeAll), ['abcdefg', 1]);
+  while (bench.machine.sweep());
+  assert.is(bench.machine.keyChanges.heldBytes, 0);
+});
+
+test('a range shows the writes of its transaction, at a server that has not applied it yet', () => {
+  const server = new Server(filled(2));
+  server.barrier = () => {
+    server.bench.apply({ ...op, tag: null });
+    return null;
+  };
+  server.complete(op, filled(2));
+  assert.equal(server.settled(), ['bcdefgx']);
 });
 
 test('if the range cannot be read, the outcome of the write is reported as unknown', () => {
-  assert.is(answered({ code: 'NO_LEADER', message: 'no leader' }), 'TIMEOUT');
+  const server = new Server(filled(2));
+  server.barrier = () => ({ code: 'NO_LEADER', message: 'no leader' });
+  server.complete(op, filled(2));
+  assert.equal(server.settled(), [timedOut.message]);
 });
 
 test('writes that wait for their turn count for their client, until they leave', () => {
-  const [bench, clock] = [new Bench(), new FakeClock()];
-  for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
-  const value = { machine: bench.machine, stopped: null } as unknown as Replica;
-  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
-  const ranges = new WholeRanges({ replica, clock, options: { responseBytesMax: 1e8 } } as never);
-  const account = new ClientMemory(clock, 48 * mebibyte).open(() => assert.unreachable());
+  const server = new Server(filled(2));
+  const account = new ClientMemory(server.clock, 48 * mebibyte).open(() => assert.unreachable());
   account.authenticate();
-  const [ends, cancels] = [[] as string[], [] as (() => void)[]];
-  for (let n = 0; n < 5; n++) {
-    const result = replyOf(bench.apply({ ...op, tag: null }), 'txn');
-    const call = {
-      account,
-      fail: () => ends.push(`${n} failed`),
-      onCancelled: (then: never) => cancels.push(then),
-    };
-    ranges.complete(
-      { op, result, revision: result.revision },
-      call as never,
-      ({ results: [, , read] }) =>
-        ends.push(`${n}: ${read?.kind === 'range' && read.keys.length} keys`),
-    );
-  }
-  cancels[0]?.();
-  clock.settle();
-  assert.equal(ends, ['4 failed', '0: 7 keys', '1: 7 keys', '3: 7 keys']);
+  for (let n = 0; n < 5; n++) server.complete(op, server.bench, account);
+  server.cancels[0]?.();
+  assert.equal(server.settled(), [replyDropped.message, 'bcdefgx', 'bcdefgx', 'bcdefgx']);
   assert.is(account.keptBytes, 0);
 });
 
-test('a range above the limits fails, also after a wait, and the error tells of a write', () => {
-  const [bench, clock] = [new Bench(), new FakeClock()];
-  for (const key of 'abcdefgh') bench.put(key, 'v'.repeat(1_000_000));
-  const value = { machine: bench.machine, stopped: null } as unknown as Replica;
-  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
-  const ranges = new WholeRanges({ replica, clock, options: { responseBytesMax: 5e6 } } as never);
-  const read = txn([], [range('a', { end: text('z') })]);
-  const ends: string[] = [];
-  // Two responses are completed at once, so the last read has to wait.
-  for (const each of [op, read, read]) {
-    const result = replyOf(bench.apply({ ...each, tag: null }), 'txn');
-    const call = { fail: ({ message }: Error) => ends.push(message), onCancelled: () => {} };
-    const executed = { op: each, result, revision: result.revision };
-    ranges.complete(executed, call as never, () => ends.push('answered'));
-  }
-  clock.settle();
-  const { message } = etcdErrors.tooManyKeys;
-  assert.equal(ends, [etcdErrors.rangesLost.message, message, message]);
+test('reads wait for their turn without the keys that they read again', () => {
+  const server = new Server(filled());
+  const account = new ClientMemory(server.clock, 48 * mebibyte).open(() => assert.unreachable());
+  account.authenticate();
+  for (let n = 0; n < 8; n++) server.complete(txn([], [range('a..z')]), server.bench, account);
+  assert.is(account.keptBytes, 0);
+  assert.equal(server.settled(), Array(8).fill('abcdefg'));
 });
 
-test('a write with ranges that its server could not complete changes nothing', () => {
-  const all = range('a', { end: text('z') });
-  const takeAll = txn([], [txn([], [all]), remove('a..z')]);
-  const outcomes = [8e6, 6e6].map((responseBytesMax) => {
-    const bench = new Bench();
-    bench.apply({ op: 'raiseVersion', version: 3 });
-    for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
-    const context = { replica: { state: bench.machine }, options: { responseBytesMax } };
-    const command = { ...withWholeLimits(takeAll, context as never), tag: null };
-    assert.is(machineVersions.neededBy(command), 3);
-    const reply = bench.apply(decodeCommand(encodeCommand(command)));
-    return [reply.kind === 'rejected' && etcdError(reply.error), bench.machine.keyCount];
-  });
-  assert.equal(outcomes, [
-    [false, 0],
-    [etcdErrors.tooManyKeys, 7],
-  ]);
-  const older = { replica: { state: { version: 2 } }, options: { responseBytesMax: 1 } };
-  assert.is(
-    machineVersions.neededBy({ ...withWholeLimits(takeAll, older as never), tag: null }),
-    1,
-  );
+test('a read above the limits fails, also after a wait', () => {
+  const server = new Server(filled(), 5e6);
+  for (let n = 0; n < 3; n++) server.complete(txn([], [range('a..z')]));
+  assert.equal(server.settled(), Array(3).fill(tooManyKeys.message));
 });
 
 test.run();
