@@ -107,6 +107,14 @@ export const backupMutants: readonly Mutant[] = [
     why: 'a restore reports success although the store has lost or hidden the last files',
   },
   {
+    name: 'unshared-backups-count-as-healthy',
+    file: 'src/server/backup/backups.ts',
+    from: 'this.#isUnshared ? unshared : null',
+    to: 'null',
+    killer: { file: 'unit/server/backup/backups.test.ts', test: 'only one server sees' },
+    why: 'each server has its own backup disk, and a restore gives an old state as the newest',
+  },
+  {
     name: 'backups-healthy-without-a-full-one',
     file: 'src/tools/backup/continuous/shipper.ts',
     from: ' || this.error !== null) return null;',

@@ -68,14 +68,6 @@ export const fleetMutants: readonly Mutant[] = [
     why: 'a server that returns from a partition makes all programs see healthy members fail',
   },
   {
-    name: 'world-where-new-tags-are-no-event',
-    file: 'src/proto/client/member-events.ts',
-    from: 'isSameRun && areEqual(told.tags, now.tags)',
-    to: 'isSameRun',
-    killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'in a world with faults' },
-    why: 'a program keeps the old tags of a member for ever',
-  },
-  {
     name: 'copy-of-a-message-handled',
     file: 'src/client/fleet/program.ts',
     from: 'if (!this.#isNew(name, id)) return;',

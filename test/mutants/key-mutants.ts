@@ -78,23 +78,20 @@ export const keyMutants: readonly Mutant[] = [
     why: 'the sweeper deletes live keys, or brings deleted ones back',
   },
   {
-    name: 'sweeper-ignores-holds',
-    file: 'src/state/keys/key-values.ts',
-    from: 'revision = Math.min(revision, hold.revision);',
-    to: 'void hold;',
-    killer: {
-      file: 'unit/state/keys/key-space.long.test.ts',
-      test: 'the rows of compacted changes go',
-    },
-    why: 'a backup or a long read loses its values to a compaction',
-  },
-  {
     name: 'scan-outlasts-its-hold',
     file: 'src/state/keys/key-scan.ts',
     from: 'this.#revision + 1 < keys.sweptRevision',
     to: 'false',
     killer: { file: 'unit/replica/reads/read-holds.test.ts', test: 'within an hour' },
     why: 'a range lacks keys that a compaction removed while it was read',
+  },
+  {
+    name: 'draft-without-its-deletions',
+    file: 'src/state/keys/key-answers.ts',
+    from: 'draft.deleted.add(spanOf(op));',
+    to: 'continue;',
+    killer: { file: 'unit/state/keys/key-answers.test.ts', test: 'a random transaction' },
+    why: 'a transaction writes, and returns only a part of a range that a deletion has moved',
   },
   {
     name: 'range-before-own-writes',

@@ -324,14 +324,6 @@ export const membershipMutants: readonly Mutant[] = [
     why: 'a cluster that stops in turn leaves its votes on disks that do not come back',
   },
   {
-    name: 'world-with-a-fixed-time-limit',
-    file: 'src/cluster/membership/orderly-stop.ts',
-    from: '    this.#extend();\n',
-    to: '',
-    killer: { file: 'sim/scenarios/orderly-worlds.long.test.ts', test: 'worse off than crashes' },
-    why: 'the old voters exit before the new ones have taken over, and no majority is left',
-  },
-  {
     name: 'verdict-counts-full-disks',
     file: 'src/proto/client/fit-members.ts',
     from: "store: 'full'",

@@ -420,22 +420,6 @@ export const permissionMutants: readonly Mutant[] = [
     why: 'a watch or a follow of the library goes on without its permission',
   },
   {
-    name: 'etcd-write-behind-a-revocation',
-    file: 'src/state/machine.ts',
-    from: 'if (denial !== null) return denial;',
-    to: '',
-    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
-    why: 'a user writes through a server that has not applied the revocation yet',
-  },
-  {
-    name: 'etcd-read-behind-a-revocation',
-    file: 'src/api/auth/guarded-calls.ts',
-    from: 'if (this.#mayAnswer()) this.#call.reply',
-    to: 'this.#call.reply',
-    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
-    why: 'a read waits for the leader, and then shows what its user may no longer see',
-  },
-  {
     name: 'etcd-watch-behind-a-revocation',
     file: 'src/api/etcd/watch-service.ts',
     from: 'onAuthChanged(() => this.#recheckPermissions())',

@@ -7,6 +7,14 @@ import type { Mutant } from './mutant.ts';
 export const requestMutants: readonly Mutant[] = [
   // Reads
   {
+    name: 'read-without-quorum',
+    file: 'src/raft/reads/reads.ts',
+    from: 'const confirmed = quorumIndex(state.log.configuration, leading.rounds);',
+    to: 'const confirmed = leading.reads.round;',
+    killer: { file: 'unit/raft/scenarios.test.ts', test: 'read-index' },
+    why: 'a deposed leader answers reads with old values',
+  },
+  {
     name: 'read-on-its-word-in-a-transfer',
     traps: [34],
     file: 'src/raft/reads/reads.ts',
@@ -237,6 +245,14 @@ export const requestMutants: readonly Mutant[] = [
     why: 'readers get the record of a rejected append in place of the next one of its entry',
   },
   {
+    name: 'cleaned-record-takes-a-refused-place',
+    file: 'src/state/commands/command-codec.ts',
+    from: 'for (; offset < end; offset++)',
+    to: 'for (offset = from; offset < end; offset++)',
+    killer: { file: 'unit/state/commands/shared-entry.test.ts', test: 'neither refused nor trimmed' },
+    why: 'records move when the refused appends leave their entry, so a read gets the wrong one',
+  },
+  {
     name: 'shared-appends-reordered',
     file: 'src/replica/consensus/combiner.ts',
     from: 'stream < before || ',
@@ -284,6 +300,14 @@ export const requestMutants: readonly Mutant[] = [
       test: 'a write that was applied before the store was full',
     },
     why: 'a write is applied although its caller was told that the store is full',
+  },
+  {
+    name: 'neighbours-of-a-large-record-fail',
+    file: 'src/client/connection/backlog.ts',
+    from: 'if ((records[at] as Uint8Array).length <= most) continue;',
+    to: '',
+    killer: { file: 'unit/client/connection/backlog.test.ts', test: 'too large fails alone' },
+    why: 'a caller gets the error of another, and drops a valid record',
   },
   {
     name: 'record-of-the-caller',
