@@ -249,7 +249,10 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/state/commands/command-codec.ts',
     from: 'for (; offset < end; offset++)',
     to: 'for (offset = from; offset < end; offset++)',
-    killer: { file: 'unit/state/commands/shared-entry.test.ts', test: 'neither refused nor trimmed' },
+    killer: {
+      file: 'unit/state/commands/shared-entry.test.ts',
+      test: 'neither refused nor trimmed',
+    },
     why: 'records move when the refused appends leave their entry, so a read gets the wrong one',
   },
   {

@@ -30,7 +30,7 @@ export async function statusText(status: ClusterStatus): Promise<string> {
     ['committed', `${status.commitIndex} of ${status.lastIndex}, applied ${status.appliedIndex}`],
     ['answered by', `${printable(self.name)}, ${self.role}, version ${printable(status.version)}`],
   ];
-  if (leader !== null) {
+  if (verdict.writesWork) {
     const { faultTolerance, hostTolerance, zoneTolerance } = status;
     rows.splice(1, 0, ['survives', toleranceText(faultTolerance, hostTolerance, zoneTolerance)]);
   }

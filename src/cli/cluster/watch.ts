@@ -156,6 +156,8 @@ function statusLine(status: ClusterStatus): string {
     `tolerates ${failures(faultTolerance)}`,
   ];
   if (joint) parts.push('a change of voters is in progress');
+  const outage = verdict.findings.find(({ severity }) => severity === 'outage');
+  if (outage) return printable(`${parts.join(', ')}; ${verdict.level}: ${outage.message}`);
   const fault = verdict.level === 'healthy' ? '' : `; ${verdict.summary}`;
   return printable(parts.join(', ') + fault);
 }

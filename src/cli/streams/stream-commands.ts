@@ -11,7 +11,7 @@ import { consistencyOf, defined, freshness, kind, readSize } from '../common/arg
 import { command } from '../common/command.ts';
 import { outputFlushed, print, printJson } from '../common/context.ts';
 import { kindOf } from '../common/parameters.ts';
-import { labelled } from '../text/folded.ts';
+import { counted, labelled } from '../text/folded.ts';
 import { table } from '../text/table.ts';
 
 type NamedStream = StreamsResult['streams'][number];
@@ -177,7 +177,7 @@ function streamText(name: string, state: State): string {
   const { firstSeq, nextSeq, bytes, fence, views } = state;
   const lines = [
     `stream     ${printable(name)}`,
-    `records    ${nextSeq - firstSeq}, ${bytes} bytes`,
+    `records    ${nextSeq - firstSeq}, ${counted(bytes, 'byte')}`,
     `sequences  oldest ${firstSeq}, next ${nextSeq}`,
     `fence      ${fence === 0 ? 'none' : fence}`,
     `keeps      ${retentionText(state)}`,

@@ -98,9 +98,9 @@ function statusOfMember(own: ClusterReplica, sources: StatusSources): ObservedSt
   const core = own.core.status();
   const { configuration } = core;
   const leader = configuration.members.find(({ id }) => id === core.leader);
-  const verdicts = verdictsOf(own, core, sources.gossip);
+  const seen = leaderViewOf(own, core, sources.gossip);
   const members = configuration.members.map((member) => {
-    return memberStatus(member, verdicts, { core, own, sources });
+    return memberStatus(member, seen, { core, own, sources });
   });
   const differing = differingSettings(members, sources.gossip);
   return {
@@ -219,7 +219,7 @@ function statusWithoutCluster(sources: StatusSources): ObservedStatus {
 
 function memberStatus(
   member: MemberInfo,
-  { standbys, unhealthy }: Verdicts,
+  { standbys, unhealthy }: LeaderView,
   { core, own, sources }: { core: CoreStatus; own: ClusterReplica; sources: StatusSources },
 ): MemberStatus {
   const { peers, gossip, selfPeerId } = sources;
@@ -330,17 +330,17 @@ function missingLinks(
 }
 
 /** What only the leader knows about the members. */
-interface Verdicts extends Pick<MemberRecord, 'unhealthy'> {
+interface LeaderView extends Pick<MemberRecord, 'unhealthy'> {
   readonly standbys: readonly MemberId[];
 }
 
 /** The standbys and the unhealthy members, as the leader sees them. Other servers take both from
  * the leader's gossip record. */
-function verdictsOf(
+function leaderViewOf(
   { membership }: ClusterReplica,
   { role, leader, configuration }: CoreStatus,
   gossip: RecordSource,
-): Verdicts {
+): LeaderView {
   const leading = configuration.members.find(({ id }) => id === leader);
   const reported = gossip.record(leading?.peerId ?? '')?.unhealthy ?? [];
   const unhealthy = role === 'leader' ? membership.unhealthy() : reported;

@@ -48,11 +48,16 @@ export function dataBytesOf(replica: ReplicaApi): number | null {
   return replica.usages().find(({ name }) => name === 'state')?.used ?? null;
 }
 
+/** The kinds of outages in which leases are still renewed, and still end. */
+const partialOutages = ['limit', 'raised'];
+
 /** Why this server may not have applied the newest writes; empty: it keeps up. */
-function oldBecause({ replica, local }: QueryDeps['authorizer']): string {
+export function oldBecause({ replica, local }: QueryDeps['authorizer']): string {
   const status = replica.status();
   if (status.leader === null) return 'has no leader';
   if (ownMember(status)?.disk === 'full') return 'has a full disk';
+  const outages = status.verdict.findings.filter(({ severity }) => severity === 'outage');
+  if (outages.some(({ kind }) => !partialOutages.includes(kind))) return 'gets no writes';
   return local.isCatchingUp || ownMember(status)?.problem === 'behind' ? 'is catching up' : '';
 }
 

@@ -63,6 +63,7 @@ export function Findings(props: { status: ClusterStatus; shows: (severity: strin
 function activityOf(status: ClusterStatus, plan: Plan): string {
   const { self, leader, faultTolerance, hostTolerance, zoneTolerance } = status;
   if (leader === null) return `${self.name} waits for ${self.waitingFor ?? 'a leader'}.`;
+  if (!status.verdict?.writesWork) return `${leader.name} leads.`;
   const survived = toleranceText(faultTolerance, hostTolerance, zoneTolerance);
   const risk =
     faultTolerance === 0

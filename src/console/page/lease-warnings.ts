@@ -27,7 +27,7 @@ export function leaseWarnings(space: string, job: 'Export' | 'Delete', pairs: re
   const leased = pairs.filter(({ lease }) => lease !== '0').length;
   const claims = pairs.filter((pair) => isClaim(space, pair));
   const [first] = claims;
-  const way = job === 'Export' ? 'An import skips them' : 'No import or restore writes them again';
+  const way = job === 'Export' ? 'an import skips them' : 'no import or restore writes them again';
   const which =
     claims.length > 1
       ? `and ${counted(claims.length - 1, 'other')} hold or wait`
@@ -38,7 +38,7 @@ export function leaseWarnings(space: string, job: 'Export' | 'Delete', pairs: re
       : 'Its program loses that at once, and may still be working when the next one gets it.';
   const warnings = [
     leased > 0 &&
-      `This includes ${leasedText(space, leased)}. Such ${space} will not come back: ${way.toLowerCase()}.`,
+      `This includes ${leasedText(space, leased)}. Such ${space} will not come back: ${way}.`,
     first && `${shownName(first.key)} ${which} for a lock, an election or a shard. ${effect}`,
   ];
   return warnings.filter((text) => typeof text === 'string');

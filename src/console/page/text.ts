@@ -2,7 +2,7 @@
  * Turns bytes, numbers and times into text for people. Bytes are strings with one character each.
  */
 
-import { textBytes } from '../../base/text/byte-text.ts';
+import { textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import type { RevisionTime } from '../../proto/generated/json/quorate/console/v1/console.ts';
 
@@ -75,9 +75,24 @@ export function isText(bytes: string): boolean {
   return !/[\0-\x08\x0b\x0c\x0e-\x1f]/.test(bytes) && textOf(bytes) !== null;
 }
 
+/** Stands for a carriage return in a text field, if the lines of a value end in different ways. The
+ * field itself would turn a carriage return into a line feed. */
+export const returnSign = '\u240d';
+
 /** Whether a text field can hold these bytes without changing them. */
 export function isPlainText(bytes: string): boolean {
-  return isText(bytes) && lineEndOf(bytes) !== null;
+  return isText(bytes) && (lineEndOf(bytes) !== null || !textOf(bytes)?.includes(returnSign));
+}
+
+/** The content of a text field for plain text. */
+export function fieldText(bytes: string): string {
+  const isMixed = lineEndOf(bytes) === null;
+  return (textOf(bytes) ?? '').replaceAll('\r', isMixed ? returnSign : '');
+}
+
+/** The bytes that a text field stands for. @param lineEnd that of the value that it began with */
+export function fieldBytes(text: string, lineEnd: ReturnType<typeof lineEndOf>): string {
+  return utf8Text(lineEnd ? text.replaceAll('\n', lineEnd) : text.replaceAll(returnSign, '\r'));
 }
 
 /** Formats a number with thousands separators, such as `12,345`. */

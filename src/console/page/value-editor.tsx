@@ -12,17 +12,30 @@ import { mayDiscard } from './drafts.tsx';
 import { Button, Choice, Field, Opens, Problem } from './parts.tsx';
 import { href, useRoute } from './route.ts';
 import { type Pair, type Space, write } from './stored.ts';
-import { hexOf, isPlainText, lineEndOf, nounOf, shown, textOf } from './text.ts';
+import {
+  fieldBytes,
+  fieldText,
+  hexOf,
+  isPlainText,
+  lineEndOf,
+  nounOf,
+  returnSign,
+  shown,
+  textOf,
+} from './text.ts';
 import { Difference, Value } from './value-view.tsx';
 
 const formats = { text: 'Text', hex: 'Hex' };
+
+const windowsNote = 'Lines end as on Windows, also those that you add.';
+const mixedNote = `Lines end in different ways. ${returnSign} stands for a carriage return.`;
 
 /** A value as it is typed. */
 interface Typed {
   readonly format: keyof typeof formats;
   readonly text: string;
-  /** What a line break of the text stands for. A text field turns each into a line feed. */
-  readonly lineEnd: string;
+  /** What a line break of the text stands for; null: the lines end in different ways. */
+  readonly lineEnd: ReturnType<typeof lineEndOf>;
 }
 
 /** An edit that is not saved yet. */
@@ -51,13 +64,13 @@ export function isChanged(edit: Edit): boolean {
 }
 
 function typedOf(bytes: string, format: Typed['format']): Typed {
-  const text = format === 'hex' ? hexOf(bytes) : (textOf(bytes) ?? '').replaceAll('\r\n', '\n');
-  return { format, text, lineEnd: lineEndOf(bytes) ?? '\n' };
+  const text = format === 'hex' ? hexOf(bytes) : fieldText(bytes);
+  return { format, text, lineEnd: lineEndOf(bytes) };
 }
 
 /** The bytes of a typed value, one per character; null: it is not valid hex. */
 function bytesOf({ format, text, lineEnd }: Typed): string | null {
-  if (format === 'text') return utf8Text(text.replaceAll('\n', lineEnd));
+  if (format === 'text') return fieldBytes(text, lineEnd);
   const digits = text.replace(/\s/g, '');
   if (digits.length % 2 !== 0 || /[^\da-f]/i.test(digits)) return null;
   return digits.replace(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)));
@@ -89,7 +102,7 @@ function ValueField(props: { typed: Typed; rows: number; change(typed: Typed): v
         onInput={(event) => change({ ...typed, text: event.currentTarget.value })}
       />
       {typed.format === 'text' && typed.lineEnd !== '\n' && (
-        <small>Lines end as on Windows, also those that you add.</small>
+        <small>{typed.lineEnd ? windowsNote : mixedNote}</small>
       )}
       {bytes === null && <Problem error={{ message: `this is not valid hex: ${why}` }} />}
       {bytes !== null && bytes === refused && (

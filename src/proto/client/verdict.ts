@@ -126,9 +126,19 @@ function outageOf({ leader, members, self, joint }: ObservedStatus): readonly Fi
   }
   const unable = voters.filter((one) => !isAble(one, 'store'));
   const names = unable.map(({ name }) => name);
-  const todo = `free disk space on ${names.join(' and ')}, or start those that are down`;
   if (2 * unable.length >= voters.length) {
-    return outage('majority', 'no majority of the voters can store writes', todo, names);
+    const steps = Map.groupBy(unable, (one) =>
+      troubleOf(one) === 'full' ? 'free disk space on' : 'start',
+    );
+    const todo = [...steps].map(
+      ([step, some]) => `${step} ${some.map(({ name }) => name).join(' and ')}`,
+    );
+    return outage(
+      'majority',
+      'no majority of the voters can store writes',
+      todo.join(', or '),
+      names,
+    );
   }
   const isLeaderUnable = unable.some(({ memberId }) => memberId === leader.memberId);
   const wait = 'wait until another voter leads';

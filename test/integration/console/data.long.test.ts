@@ -573,6 +573,18 @@ visit('text from Windows, with emoji and in Persian is shown and edited as text'
   assert.is(await stored('windows'), `${family}\r\n${persian}\r\n`);
 });
 
+visit('text with mixed line ends is edited as text, and keeps them', async (hands) => {
+  const { agree, button, open, sees } = hands;
+  await client.put('mixed', 'a\r\nb\nc');
+  await open('keys?key=mixed');
+  await button('Edit').click();
+  await sees('Lines end in different ways.');
+  await value().fill((await value().inputValue()).replace('b', 'B'));
+  await button('Review changes').click();
+  await agree('Saved in revision');
+  assert.is(await stored('mixed'), 'a\r\nB\nc');
+});
+
 visit('a stream shows its seal, and its dead letters with their reasons', async (hands) => {
   const { button, open, row, sees } = hands;
   const [stream, stop] = ['mail', new AbortController()];

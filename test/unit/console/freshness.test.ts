@@ -7,8 +7,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../../src/base/log.ts';
 import { Meters } from '../../../src/base/metrics/meters.ts';
+import { oldBecause } from '../../../src/console/backend/console-methods.ts';
 import { EventStreams, type Reader } from '../../../src/console/backend/event-streams.ts';
 import { clusterLoad, LoadHistory } from '../../../src/console/backend/load-history.ts';
+import { findingOf } from '../../../src/proto/client/verdict.ts';
 import type { Update } from '../../../src/proto/generated/quorate/console/v1/console.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
@@ -52,6 +54,15 @@ test('the load is partial for the time of a member that was removed', () => {
     clusterLoad([history.recent(1, step)], false).map(({ isPartial }) => Number(isPartial));
   assert.equal(partial(1), [0, 1, 1, 1, 0, 0]);
   assert.equal(partial(2), [1, 1, 0]);
+});
+
+test('locks are not current while a leader can commit nothing', () => {
+  const reasons = ['majority', 'stalled', 'leader', 'limit', 'raised'].map((kind) => {
+    const verdict = { findings: [findingOf(kind, 'outage', ['', ''])] };
+    const status = () => ({ leader: {}, members: [], self: {}, verdict });
+    return oldBecause({ replica: { status }, local: {} } as never);
+  });
+  assert.equal(reasons, [...Array(3).fill('gets no writes'), '', '']);
 });
 
 test.run();

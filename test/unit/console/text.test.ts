@@ -7,7 +7,14 @@ import * as assert from 'uvu/assert';
 import { utf8Text } from '../../../src/base/text/byte-text.ts';
 import { sizeText } from '../../../src/base/text/units.ts';
 import { leaseWarnings } from '../../../src/console/page/lease-warnings.ts';
-import { isPlainText, shown } from '../../../src/console/page/text.ts';
+import {
+  fieldBytes,
+  fieldText,
+  isPlainText,
+  lineEndOf,
+  returnSign,
+  shown,
+} from '../../../src/console/page/text.ts';
 import { differenceOf } from '../../../src/console/page/value-text.ts';
 
 test('invisible characters are escaped, unless ordinary text needs them', () => {
@@ -34,9 +41,15 @@ test('invisible characters are escaped, unless ordinary text needs them', () => 
   }
 });
 
-test('a text field gets only text whose lines all end alike', () => {
-  const texts = ['a\nb', 'a\r\nb\r\n', 'a\r\nb\n', 'a\rb', 'a\0', '\xff'];
-  assert.equal(texts.map(isPlainText), [true, true, false, false, false, false]);
+test('a text field gives back the bytes that it got, however their lines end', () => {
+  const parts = ['', 'é', '\n', '\r', '\r\n', returnSign];
+  const texts = parts.flatMap((a) => parts.flatMap((b) => parts.map((c) => utf8Text(a + b + c))));
+  for (const bytes of texts.filter(isPlainText)) {
+    assert.not.match(fieldText(bytes), '\r');
+    assert.is(fieldBytes(fieldText(bytes), lineEndOf(bytes)), bytes);
+  }
+  const others = ['a\r\nb\n', 'a\rb', utf8Text(`${returnSign}\r`), 'a\0', '\xff'];
+  assert.equal(others.map(isPlainText), [true, true, false, false, false]);
 });
 
 function changes(before: string, after: string): readonly string[] {

@@ -104,7 +104,7 @@ class Server {
 }
 
 for (const version of [2, 3]) {
-  test(`under version ${version}, a write returns all keys of its ranges, or changes nothing`, () => {
+  test(`under version ${version}, a write returns all of its ranges, or changes nothing`, () => {
     const write = (each: TxnOp, bytesMax: number) =>
       new Server(filled(version), bytesMax).write(each);
     assert.equal(write(takeAll, 8e6), ['abcdefg', 0]);

@@ -485,6 +485,15 @@ test('a watch of the status tells leader, term and who is alive, when one of the
   assert.equal(objectsOf(watchedStatus, calm, { ...calm, commitIndex: 9 }), []);
   assert.equal(objectsOf(watchedStatus, calm, { ...calm, joint: true }).length, 1);
   assert.match(linesOf(watchedStatus, calm, lost)[0] ?? '', /^no leader, term 3, 1 of 3 voters/);
+  const [outage] = linesOf(watchedStatus, calm, lost);
+  assert.match(outage ?? '', /unavailable: .* start s\d and s\d, .*force-new-cluster/);
+});
+
+test('if no majority can store writes, each voter gets its own advice', async () => {
+  const members = [member('s1'), member('s2', { disk: 'full' }), member('s3', { health: 'dead' })];
+  const text = (await statusText({ ...calm, members })).replace(/\s+/g, ' ');
+  assert.match(text, 'can store writes: free disk space on s2, or start s3 ');
+  assert.not.match(text, 'survives');
 });
 
 test.run();
