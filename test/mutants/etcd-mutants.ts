@@ -24,7 +24,7 @@ export const etcdMutants: readonly Mutant[] = [
   {
     name: 'etcd-timeout-reported-as-no-leader',
     file: 'src/api/etcd/etcd-errors.ts',
-    from: "TIMEOUT: etcd(unavailable, 'request timed out'),",
+    from: 'TIMEOUT: etcdErrors.timedOut,',
     to: 'TIMEOUT: etcdErrors.noLeader,',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a timeout is reported as a rejection, so a client repeats an applied write',
