@@ -9,7 +9,7 @@ export interface Timer {
   cancel(): void;
 }
 
-/** A monotonic clock, a wall clock, and two ways to schedule a callback. */
+/** A monotonic clock, a wall clock, and three ways to schedule a callback. */
 export interface Clock {
   /** Milliseconds since an arbitrary fixed moment. Never runs backwards; may have fractions. */
   monotonicMillis(): number;
@@ -20,6 +20,10 @@ export interface Clock {
   /** Calls `then` once, after the event loop has handled all events that are ready
    * (setImmediate). */
   afterTurn(then: () => void): void;
+  /** Like `afterTurn`, but a step that another step adds runs in the same turn (turn-end.ts). Not
+   * for work that pauses so that sockets and timers can run.
+   * @param isUrgent the step sends to another server, which can work while the other steps run */
+  atTurnEnd(step: () => void, isUrgent?: boolean): void;
   /** The clock that this clock wraps. Both share one budget for a turn (scheduler.ts). */
   readonly source?: Clock;
 }
@@ -54,6 +58,7 @@ export function stoppable(clock: Clock): Clock & { stop(): void } {
     monotonicMillis: () => clock.monotonicMillis(),
     wallMillis: () => clock.wallMillis(),
     afterTurn: (then) => clock.afterTurn(then),
+    atTurnEnd: (step, isUrgent) => clock.atTurnEnd(step, isUrgent),
     after: (delayMillis, then) => {
       if (isStopped) return { cancel: () => {} };
       const timer = clock.after(delayMillis, () => {

@@ -5,6 +5,7 @@
  */
 
 import type { Clock, Timer } from './clock.ts';
+import { turnEndOf } from './turn-end.ts';
 
 /** Longest delay of Node's timers. Node changes a longer delay to 1 ms. */
 const timerMillisMax = 2 ** 31 - 1;
@@ -40,6 +41,7 @@ export const nodeClock: Clock = {
   afterTurn: (then) => {
     setImmediate(then);
   },
+  atTurnEnd: turnEndOf((then) => setImmediate(then)),
 };
 
 /** Like `nodeClock`, but its timers do not keep the process alive. */

@@ -5,6 +5,7 @@
  */
 
 import type { Clock, Timer } from '../../src/base/clock.ts';
+import { turnEndOf } from '../../src/base/turn-end.ts';
 
 interface Alarm {
   readonly atMillis: number;
@@ -36,6 +37,8 @@ export class FakeClock implements Clock {
   afterTurn(then: () => void): void {
     this.#turn.push(then);
   }
+
+  readonly atTurnEnd = turnEndOf((then) => this.afterTurn(then));
 
   /** The number of timers that are set. */
   get waiting(): number {

@@ -42,4 +42,8 @@ export class RunningClock implements Clock {
   afterTurn(then: () => void): void {
     this.#clock.afterTurn(then);
   }
+
+  atTurnEnd(step: () => void, isUrgent?: boolean): void {
+    this.#clock.atTurnEnd(step, isUrgent);
+  }
 }

@@ -201,6 +201,7 @@ export function guardedClock(clock: Clock, log: Log): Clock {
     wallMillis: () => clock.wallMillis(),
     after: (delayMillis, work) => clock.after(delayMillis, guarded(work, log)),
     afterTurn: (work) => clock.afterTurn(guarded(work, log)),
+    atTurnEnd: (work, isUrgent) => clock.atTurnEnd(guarded(work, log), isUrgent),
   };
 }
 

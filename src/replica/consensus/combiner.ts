@@ -138,7 +138,7 @@ export class Combiner {
       return;
     }
     this.#isScheduled = true;
-    clock.afterTurn(this.#turnEnded);
+    clock.atTurnEnd(this.#turnEnded);
   }
 
   #cancelDeadline(): void {

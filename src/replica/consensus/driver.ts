@@ -153,8 +153,8 @@ export class Driver {
     this.input({ type: 'change', timeMillis: this.#deps.clock.wallMillis(), ...request });
   }
 
-  /** Passes any input other than a tick, message or proposal to the core, in the next turn of the
-   * event loop. */
+  /** Passes any input other than a tick, message or proposal to the core, at the end of this turn
+   * of the event loop. */
   input(input: Exclude<Input, { type: 'tick' | 'message' | 'propose' }>): void {
     this.#inputs.push(input);
     this.#wake();
@@ -170,7 +170,7 @@ export class Driver {
       this.#endSleep(Number.POSITIVE_INFINITY);
       // Run the tick after the input that has arrived. So after a pause of this process, heartbeats
       // that wait in the sockets count before the election timeout does.
-      this.#deps.clock.afterTurn(() => {
+      this.#deps.clock.atTurnEnd(() => {
         if (this.#stopped) return;
         this.#turn();
         this.#step({ type: 'tick' });
@@ -230,17 +230,15 @@ export class Driver {
   #wake(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#deps.clock.afterTurn(() => {
+    this.#deps.clock.atTurnEnd(() => {
       this.#scheduled = false;
       if (this.#sleep === null) this.#turn();
       else this.#interruptSleep(this.#sleep.sinceMillis);
     });
   }
 
-  /**
-   * Steps the core with all input that has arrived. Input that the effects cause waits for the next
-   * turn of the event loop, so that sockets and timers run in between.
-   */
+  /** Steps the core with all input that has arrived. Input that the effects cause waits for the next
+   * call, so the core is never stepped from within its own effects. */
   #turn(): void {
     if (this.#stopped) return;
     const messages = this.#messages;

@@ -196,7 +196,7 @@ export class Reads {
     if (this.#gathering.length > 1) return;
     // The request waits until the end of this turn of the event loop, so that all reads of the turn
     // share one read index.
-    this.#deps.clock.afterTurn(() => this.#ask());
+    this.#deps.clock.atTurnEnd(() => this.#ask());
   }
 
   #ask(): void {

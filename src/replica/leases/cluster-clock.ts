@@ -79,6 +79,10 @@ export class ClusterClock implements Clock {
     this.#own.afterTurn(then);
   }
 
+  atTurnEnd(step: () => void, isUrgent?: boolean): void {
+    this.#own.atTurnEnd(step, isUrgent);
+  }
+
   /** Uses the clocks of the members of this configuration. */
   configured({ members }: Configuration): void {
     this.#names = new Map(members.map(({ peerId, name }) => [peerId, name]));

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Clock } from '../../../src/base/clock.ts';
+import { nodeClock as clock } from '../../../src/base/node-clock.ts';
 import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.ts';
 import { promised } from '../../../src/storage/disk/disk-errors.ts';
 import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
@@ -37,16 +37,6 @@ test('while too many files are open, what is to be opened waits, and nothing fai
   const reported = 'out of files, 1, 2, 3, 4, 5, 6, synced\n';
   assert.is(String(ran.stdout), reported, String(ran.stderr));
 });
-
-const clock: Clock = {
-  monotonicMillis: () => performance.now(),
-  wallMillis: () => Date.now(),
-  after(delayMillis, then) {
-    const timer = setTimeout(then, delayMillis);
-    return { cancel: () => clearTimeout(timer) };
-  },
-  afterTurn: (then) => setImmediate(then),
-};
 
 type Ended = (error: DiskError | null, opened: OpenedWal | null) => void;
 

@@ -6,6 +6,7 @@
 
 import type { Clock, Timer } from '../../../src/base/clock.ts';
 import { StoreClosedError, StoreDamageError } from '../../../src/base/store.ts';
+import { turnEndOf } from '../../../src/base/turn-end.ts';
 import type { EventOwner, Scheduler } from './scheduler.ts';
 
 /** The wall clock at the start of every world, milliseconds since 1970. */
@@ -42,6 +43,7 @@ export class SimProcess implements Clock, EventOwner {
     wallMillis: () => this.wallMillis(),
     after: (delayMillis, then) => this.after(delayMillis, then),
     afterTurn: (then) => this.afterTurn(then),
+    atTurnEnd: (step, isUrgent) => this.atTurnEnd(step, isUrgent),
   };
   #busyUntilMillis = 0;
   readonly #scheduler: Scheduler;
@@ -52,6 +54,7 @@ export class SimProcess implements Clock, EventOwner {
   readonly #bootMillis: number;
   #wallStepMillis = 0;
   #turn: (() => void)[] = [];
+  readonly #atTurnEnd = turnEndOf((then) => this.afterTurn(then));
 
   constructor(name: string, number: number, scheduler: Scheduler) {
     this.name = name;
@@ -82,6 +85,10 @@ export class SimProcess implements Clock, EventOwner {
   afterTurn(then: () => void): void {
     this.#turn.push(then);
     if (this.#turn.length === 1) this.#scheduler.turn(this);
+  }
+
+  atTurnEnd(step: () => void, isUrgent?: boolean): void {
+    this.#atTurnEnd(() => this.isUp && this.run(step), isUrgent);
   }
 
   takeTurn(): void {

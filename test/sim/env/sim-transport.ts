@@ -281,7 +281,7 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     if (end.isFlushing) return true;
     end.isFlushing = true;
     this.#flushing.push(end);
-    if (this.#flushing.length === 1) this.process.afterTurn(() => this.#flush());
+    if (this.#flushing.length === 1) this.process.atTurnEnd(() => this.#flush(), true);
     return true;
   }
 

@@ -54,6 +54,7 @@ export class Program {
       monotonicMillis: () => clock.monotonicMillis(),
       wallMillis: () => clock.wallMillis(),
       afterTurn: (then) => clock.afterTurn(() => this.run(then)),
+      atTurnEnd: (step, isUrgent) => clock.atTurnEnd(() => this.run(step), isUrgent),
       after: (millis, then) => {
         let isCancelled = false;
         const timer = clock.after(millis, () => this.run(() => isCancelled || then()));

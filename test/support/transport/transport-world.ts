@@ -5,6 +5,7 @@
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../src/base/clock.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
 import type { Log, LogFields } from '../../../src/base/log.ts';
 import type {
   Channel,
@@ -17,17 +18,7 @@ import type {
 import { serveBatch } from './batch-server.ts';
 
 /** The clock of this process. */
-export const realClock: Clock = {
-  monotonicMillis: () => performance.now(),
-  wallMillis: () => Date.now(),
-  after: (delayMillis, then) => {
-    const timer = setTimeout(then, delayMillis);
-    return { cancel: () => clearTimeout(timer) };
-  },
-  afterTurn: (then) => {
-    setImmediate(then);
-  },
-};
+export const realClock: Clock = { ...nodeClock };
 
 /** A log that keeps its lines. */
 export class CollectedLog implements Log {

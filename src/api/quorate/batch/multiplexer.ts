@@ -582,7 +582,7 @@ export class Multiplexer
   #flushLater(): void {
     if (this.#willFlush) return;
     this.#willFlush = true;
-    this.#deps.clock.afterTurn(() => {
+    this.#deps.clock.atTurnEnd(() => {
       this.#willFlush = false;
       this.#statuses = 0;
       this.#overtakers = 0;

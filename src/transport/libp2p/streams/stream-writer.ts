@@ -31,11 +31,6 @@ const turnBytesMax = 1024 * 1024;
 /** Most bytes before a payload: four for the length, and one for the kind. */
 const headerBytes = 5;
 
-/** If the last flush was less than this long ago, the next waits for the end of the event loop's
- * turn, milliseconds. That is longer than the work for one request, so the requests of many clients
- * share a write. */
-const gatherMillis = 0.5;
-
 const writer = new ByteWriter();
 
 /** The limits of a channel's send queue, and what happens when it is full. */
@@ -154,23 +149,13 @@ export class StreamWriter {
     this.#blocked = false;
   }
 
-  /**
-   * Queues a frame, and schedules the write. A single frame is written at once, in a microtask, so
-   * that all frames of one callback go together. If the last flush was only a moment ago, the
-   * process is busy. Then frames wait for the end of this turn of the event loop, and are written
-   * together.
-   *
-   * Measured (256 bytes, two processes on two cores in shared use): a round trip takes about 75 µs
-   * if everything is written at once, and about 98 µs if everything waits for the end of the turn.
-   */
+  /** Queues a frame, which is written with the others at the end of this turn of the event loop. */
   #add(frame: Frame): void {
     this.#queue.push(frame);
     this.#queuedBytes += sizeOf(frame);
     if (this.#scheduled || this.#blocked) return;
     this.#scheduled = true;
-    const isBusy = this.#clock.monotonicMillis() - this.#flushedAtMillis < gatherMillis;
-    if (isBusy) this.#clock.afterTurn(this.flush);
-    else queueMicrotask(this.flush);
+    this.#clock.atTurnEnd(this.flush, true);
   }
 
   #shift(): Frame {

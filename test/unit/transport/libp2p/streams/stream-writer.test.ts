@@ -192,7 +192,7 @@ test('where the oldest give way, the newest arrive and the lost are counted', as
 test('one turn writes no more than its share', async () => {
   const { writer, stream } = create({ queuedBytesMax: 100_000_000 });
   writer.push(Array.from({ length: 4000 }, () => new Uint8Array(1020)));
-  await new Promise<void>((resolve) => queueMicrotask(() => queueMicrotask(resolve)));
+  await new Promise((resolve) => setImmediate(resolve));
   const first = stream.writes.reduce((sum, data) => sum + data.byteLength, 0);
   assert.ok(first >= 1_000_000 && first <= 1_400_000, `${first} bytes`);
   for (let i = 0; i < 8; i++) await turn();
