@@ -237,8 +237,8 @@ export class Driver {
     });
   }
 
-  /** Steps the core with all input that has arrived. Input that the effects cause waits for the next
-   * call, so the core is never stepped from within its own effects. */
+  /** Steps the core with all input that has arrived. Input that the effects cause waits for the
+   * next call, so the core is never stepped from within its own effects. */
   #turn(): void {
     if (this.#stopped) return;
     const messages = this.#messages;

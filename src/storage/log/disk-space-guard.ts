@@ -62,6 +62,8 @@ export interface DiskSpaceGuardDeps {
   readonly clock: Clock;
   /** The length that a new segment and the reserve should have now, bytes. */
   readonly segmentBytes: () => number;
+  /** The size of the log's latest write, bytes. */
+  readonly writeBytes: () => number;
   /** Called when the log has to wait for space. */
   readonly stuck: () => void;
   /** Called on a fatal disk error while the disk is full. The log itself may not be writing then,
@@ -551,16 +553,17 @@ export class DiskSpaceGuard {
   }
 
   #newZeros(bytes = this.#deps.segmentBytes()): Zeros {
-    const whole = { directory: this.#options.directory, content: new Uint8Array(0), bytes };
-    return { bytes, make: (name, done) => writeWhole(this.#deps.disk, { ...whole, name }, done) };
+    const [{ disk, writeBytes }, { directory }] = [this.#deps, this.#options];
+    const whole = { directory, content: new Uint8Array(0), bytes, writeBytes };
+    return { bytes, make: (name, done) => writeWhole(disk, { ...whole, name }, done) };
   }
 
   /** Zeros that overwrite the file at `path`. */
   #zerosIn(path: string, bytes: number): Zeros {
-    const [{ disk }, { directory }] = [this.#deps, this.#options];
+    const [{ disk, writeBytes }, { directory }] = [this.#deps, this.#options];
     return {
       bytes,
-      make: (name, done) => recycleFile(disk, path, { directory, name, bytes }, done),
+      make: (name, done) => recycleFile(disk, path, { directory, name, bytes, writeBytes }, done),
     };
   }
 

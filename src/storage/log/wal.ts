@@ -153,7 +153,8 @@ export class Wal implements LogStore {
     const stuck = (): void => this.#maybeGiveUp();
     const failed = (error: DiskError): void => this.#die(error);
     const files = { ...start, nextSegmentId: start.segmentId + 1 };
-    this.#space = new DiskSpaceGuard(options, { disk, clock, segmentBytes, stuck, failed }, files);
+    const sizes = { segmentBytes, writeBytes: () => this.#builder.bytes };
+    this.#space = new DiskSpaceGuard(options, { disk, clock, ...sizes, stuck, failed }, files);
     // The first survey tells the length of the archived files, on which the reserve depends.
     if (start.manifest.archive.length > 0) this.#cleaner.survey(() => {});
     this.#builder = new WriteBuilder(options, checksum);

@@ -23,10 +23,14 @@ import {
 } from '../disk/disk.ts';
 import { segmentName } from './segment-header.ts';
 
-/** Zeros are written in parts of this many bytes, so that other writes can run in between. */
-const fillBytes = 1024 * 1024;
+/** A file is synced after every so many bytes, so that other writes can run in between. */
+const syncBytes = 1024 * 1024;
 
-const zeros = new Uint8Array(fillBytes);
+/** The smallest part in which zeros are written, bytes. Linux caches a part as one large page, and
+ * each later write into that page takes longer the larger the page is. */
+const partBytesMin = 128 * 1024;
+
+const zeros = new Uint8Array(syncBytes);
 
 /** Suffix of a file that does not have its final name yet. Such files are removed at opening. */
 export const temporarySuffix = '.tmp';
@@ -73,6 +77,10 @@ export interface WholeFile {
   readonly content: Uint8Array;
   /** Length of the file, bytes. Zeros fill it up after the content. */
   readonly bytes: number;
+  /** The size of the log's latest write, bytes. Each part of the file takes a turn of the event
+   * loop, so parts must be larger than such writes, or the log would wait for its next segment.
+   * @default 0 */
+  readonly writeBytes?: () => number;
 }
 
 /**
@@ -153,17 +161,19 @@ export function giveName(
 }
 
 /**
- * Writes `content` and zeros up to `bytes`, and syncs each part before the next. Syncing tens of
+ * Writes `content` and zeros up to `bytes`, and syncs each MiB before the next. Syncing tens of
  * MiB of dirty pages at once delayed the log's own writes by 130–190 ms on the reference machine.
  */
-function* fill(file: DiskFile, { content, bytes }: WholeFile): Generator<Step> {
-  for (let at = 0; at < Math.max(bytes, content.length);) {
+function* fill(file: DiskFile, { content, bytes, writeBytes }: WholeFile): Generator<Step> {
+  const end = Math.max(bytes, content.length);
+  for (let at = 0; at < end;) {
     const rest = at < content.length ? content.subarray(at) : zeros.subarray(0, bytes - at);
-    const part = rest.subarray(0, fillBytes);
+    const wanted = partBytesMin * (1 + Math.floor((4 * (writeBytes?.() ?? 0)) / partBytesMin));
+    const part = rest.subarray(0, Math.min(wanted, syncBytes - (at % syncBytes)));
     const position = at;
     yield (next) => file.write([part], position, next);
-    yield (next) => file.sync(next);
     at += part.length;
+    if (at === end || at % syncBytes === 0) yield (next) => file.sync(next);
   }
 }
 

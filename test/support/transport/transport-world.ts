@@ -5,8 +5,8 @@
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../src/base/clock.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
 import type { Log, LogFields } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
 import type {
   Channel,
   ClientStream,

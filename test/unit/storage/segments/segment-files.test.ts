@@ -1,5 +1,5 @@
 /**
- * Reading a file while it is replaced or removed.
+ * Filling a file with zeros, and reading a file while it is replaced or removed.
  */
 
 import { test } from 'uvu';
@@ -8,6 +8,7 @@ import {
   readWhole,
   SegmentPool,
   segmentPath,
+  writeWhole,
 } from '../../../../src/storage/segments/segment-files.ts';
 import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
 
@@ -48,5 +49,40 @@ test('a segment that is removed while it is being opened does not stay open', ()
   disk.drain();
   assert.equal(codes, [undefined, 'ENOENT']);
 });
+
+// [the log's latest write, the file's writes; KiB]
+for (const [writeKiB, expected] of [
+  [1, `${'128 '.repeat(8)}sync 128 72 sync`],
+  [100, '512 512 sync 200 sync'],
+  [4096, '1024 sync 200 sync'],
+] as const) {
+  test(`beside writes of ${writeKiB} KiB, zeros are written as ${expected}`, () => {
+    const [disk, steps] = [new MemoryDisk(), [] as unknown[]];
+    const open = disk.open.bind(disk);
+    disk.open = (path, options, done) =>
+      open(path, options, (error, file) => {
+        assert.ok(file);
+        const [write, sync] = [file.write.bind(file), file.sync.bind(file)];
+        file.write = (parts, ...rest) => {
+          steps.push((parts[0]?.length ?? 0) / 1024);
+          write(parts, ...rest);
+        };
+        file.sync = (synced) => {
+          steps.push('sync');
+          sync(synced);
+        };
+        done(error, file);
+      });
+    const whole = {
+      directory: 'log',
+      name: 'next',
+      content: new Uint8Array(0),
+      bytes: 1224 * 1024,
+    };
+    writeWhole(disk, { ...whole, writeBytes: () => writeKiB * 1024 }, (error) => steps.push(error));
+    disk.drain();
+    assert.equal([steps.pop(), steps.join(' ')], [null, expected]);
+  });
+}
 
 test.run();
