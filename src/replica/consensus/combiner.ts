@@ -138,7 +138,8 @@ export class Combiner {
       return;
     }
     this.#isScheduled = true;
-    clock.atTurnEnd(this.#turnEnded);
+    // With `atTurnEnd`, the entry would leave before the writes that wait for their turn.
+    clock.afterTurn(this.#turnEnded);
   }
 
   #cancelDeadline(): void {
