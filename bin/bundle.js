@@ -6,7 +6,7 @@
 
 import * as fs from 'node:fs';
 import { builtinModules, createRequire } from 'node:module';
-import { basename, resolve, sep } from 'node:path';
+import { basename, relative, resolve, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
@@ -75,9 +75,10 @@ const addonLoaders = ['addon-path.js', 'lmdb-file.js'];
  * @returns for each file that it has written, the files that it was made from
  */
 export async function bundle(name, entryPoint, options = {}) {
-  const { metafile } = await build({
+  const { metafile, outputFiles } = await build({
     ...compiling,
     ...options,
+    write: false,
     entryPoints: { [name]: entryPoint },
     outdir: program,
     chunkNames: `${name}-[name]-[hash]`,
@@ -90,13 +91,60 @@ export async function bundle(name, entryPoint, options = {}) {
     plugins: [
       { name: 'require', setup: bundleRequire },
       { name: 'embed', setup: (plugin) => embedFiles(plugin, name) },
+      { name: 'first-files', setup: (plugin) => keepTogether(plugin, entryPoint) },
     ],
   });
+  fs.mkdirSync(program, { recursive: true });
+  for (const { path, text } of outputFiles) {
+    fs.writeFileSync(path, path.endsWith('.js') ? inAscii(withoutBuiltinImports(text)) : text);
+  }
   for (const file of earlierFiles(name, metafile.outputs)) {
     const path = `${program}/${file}`;
     if (Date.now() - fs.statSync(path).mtimeMs > oldMillisMax) fs.rmSync(path);
   }
   return metafile.outputs;
+}
+
+/**
+ * Keeps what most runs need in few files. esbuild gives a file to each set of modules that the same
+ * `import()`s reach, and Node takes longer to find and link 70 files than to run them. So each
+ * `import()` of ours gets a module that also reaches the entry point and, unless it may be part of
+ * a server's start, the whole client.
+ */
+function keepTogether({ onLoad, onResolve }, entryPoint) {
+  onResolve({ filter: /^\./ }, ({ path, kind, importer, resolveDir }) => {
+    const from = relative('.', importer);
+    if (kind !== 'dynamic-import' || !from.startsWith('dist')) return undefined;
+    const namespace = /^dist.cli.(?!etcd|server)/.test(from) ? 'with-client' : 'with-entry';
+    return { path: relative('.', resolve(resolveDir, path)).replaceAll(sep, '/'), namespace };
+  });
+  const reached = { 'with-entry': '', 'with-client': "import './dist/client/connect.js';" };
+  for (const [namespace, more] of Object.entries(reached)) {
+    onLoad({ filter: /./, namespace }, ({ path }) => ({
+      contents: `import './${entryPoint}'; ${more} export * from './${path}';`,
+      resolveDir: '.',
+    }));
+  }
+}
+
+/**
+ * An `import` of one of Node's modules reads all its exports, and so loads all its optional parts:
+ * that of `node:util` loads threads. The lines keep their numbers, for the source maps.
+ */
+function withoutBuiltinImports(text) {
+  return text.replace(
+    /^import (?:\* as )?(\w+|{[^}]*}) from ("node:[\w/]+");$/gm,
+    (_, names, id) => {
+      return `var ${names.replaceAll(' as ', ': ')} = process.getBuiltinModule(${id});`;
+    },
+  );
+}
+
+/** Escapes the other characters of comments. With one of them, V8 keeps the whole file in two bytes
+ * for each character. */
+function inAscii(text) {
+  const escaped = (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return text.replace(/^ *(?:\/?\*|\/\/).*/gm, (line) => line.replace(/[\x80-\uffff]/g, escaped));
 }
 
 /** The names of the files that earlier builds of this bundle have left. */

@@ -43,7 +43,7 @@ export async function main(args: readonly string[]): Promise<void> {
 }
 
 async function run(args: readonly string[], ending: Ending): Promise<void> {
-  const program = buildProgram(ending);
+  const program = buildProgram(ending, args[0]);
   program.hook('preAction', (_, command) => {
     if (!stopThemselves.includes(topName(command))) process.on('SIGINT', interrupted);
     if (hasLastStep(command)) {

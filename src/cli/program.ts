@@ -69,13 +69,17 @@ const root: Declaration = {
   parameters: globalParameters,
 };
 
-/** The parser for all commands. */
-export function buildProgram(ending: Ending): Command {
-  const subcommands = {
+/** The parser for all commands, or only for the one that `first` names, which is built sooner.
+ * @param first the first argument of the command line */
+export function buildProgram(ending: Ending, first = ''): Command {
+  const all = {
     ...under('Servers', { start, dev, etcd, doctor }),
     ...shared,
     ...under(otherHeading, { mirror, shell, ...completionCommands }),
   };
+  const subcommands = Object.hasOwn(shared, first)
+    ? { [first]: shared[first] as Declaration }
+    : all;
   return declare(bareProgram(), { ...root, notes, subcommands }, { ending });
 }
 

@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 
 const now = () => Number(process.hrtime.bigint()) / 1e6;
-const library = (build) => import(pathToFileURL(`${build}/dist/index.js`).href);
+const library = (build) => import(pathToFileURL(`${build}/dist/program/index.js`).href);
 
 /** What the program needs of Quorate. An embedded server of release 0.2 has no `flush`. */
 const talkerOf = (fleet, name, close) => ({

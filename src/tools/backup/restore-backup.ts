@@ -48,7 +48,7 @@ import { type BackupSummary, type Reported, readWhole, withMigratedBackup } from
 /** The names that a data directory may contain, besides our lock, and still count as empty. The
  * file system creates `lost+found` itself. In the image and the Debian package, the account's own
  * directories are in the data directory. */
-const ignoredNames = new Set(['lost+found', closedMarkName, '.config', '.local']);
+const ignoredNames = new Set(['lost+found', closedMarkName, '.cache', '.config', '.local']);
 
 /** Matches the names of the files and directories that a restore writes into a data directory. */
 const restoredNames = /^(?:log|snapshots|identity\.json(?:\.tmp)?)$/;
