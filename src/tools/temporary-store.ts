@@ -11,11 +11,18 @@ import { mebibyte } from '../base/text/units.ts';
 import { GuardedStore } from '../replica/checkpoints/guarded-store.ts';
 import { canKeepData } from '../storage/disk/node-disk.ts';
 import { openStore } from '../storage/store/lmdb-store.ts';
+import { currentFile } from '../storage/store/store-files.ts';
 import { temporaryPath } from './temporary-path.ts';
 
 /** The state of a backup file of up to this many bytes stays in memory, so that reading the backup
  * needs no writable directory. */
 const inMemoryBytesMax = 16 * mebibyte;
+
+/** A store that is removed after its use. */
+export interface TemporaryStore extends Store {
+  /** Closes the store, and returns the path of its file, which then no longer changes. */
+  closedFile(): Promise<string>;
+}
 
 /**
  * Calls `use` with an empty store for the state of a backup, and removes the store afterwards.
@@ -26,7 +33,7 @@ const inMemoryBytesMax = 16 * mebibyte;
 export async function withTemporaryStore<T>(
   backup: string,
   parent: string,
-  use: (store: Store | undefined) => Promise<T>,
+  use: (store: TemporaryStore | undefined) => Promise<T>,
 ): Promise<T> {
   const bytes = fs.statSync(backup, { throwIfNoEntry: false })?.size ?? 0;
   const staysInMemory = bytes <= inMemoryBytesMax || !canKeepData();
@@ -36,15 +43,15 @@ export async function withTemporaryStore<T>(
 /** Like `withTemporaryStore`, for data of any size. */
 export async function withStoreIn<T>(
   parent: string,
-  use: (store: Store) => Promise<T>,
+  use: (store: TemporaryStore) => Promise<T>,
 ): Promise<T> {
   using directory = await temporaryDirectoryIn(parent, 'store');
   const store = await openStore(directory.path).catch(failure(parent, 'store'));
-  try {
-    return await withDamageCheck(store, use);
-  } finally {
-    await new Promise<void>((closed) => store.close(closed));
-  }
+  const close = () => new Promise<void>((closed) => store.close(closed));
+  const closedFile = () => close().then(() => currentFile(directory.path) as string);
+  return await withDamageCheck(store, (it) => use(Object.assign(it, { closedFile }))).finally(
+    close,
+  );
 }
 
 /** Creates a directory in `parent`, which is removed at the end of a `using` block.

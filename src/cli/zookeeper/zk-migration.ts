@@ -40,7 +40,7 @@ export const importZnodes = command({
       return { from, machine, origin, fingerprint, replaces: [], backup: null };
     };
     const restored = await withProgress('imported', (reported) =>
-      withStoreIn(tmpdir(), (store) => restoreFrom(() => read(store), flags, reported)),
+      withStoreIn(tmpdir(), (store) => restoreFrom(() => read(store), flags, reported, store)),
     );
     warnOfClock(restored);
     if (json) return printJson(restored);

@@ -8,18 +8,14 @@
  * a power loss at any moment is harmless.
  */
 
-import { silentLog } from '../../base/log.ts';
 import type { Entry, LogBase, Membership } from '../../raft/types.ts';
-import type { StateChunks } from '../../state/snapshots/state-codec.ts';
 import type { BackupChecksums } from '../backup/backup-format.ts';
 import { readBackup } from '../backup/backup-reader.ts';
-import type { SnapshotHeader } from '../codecs/snapshot-codec.ts';
 import { type Identity, saveIdentity } from '../directory/directory-files.ts';
 import type { CheckedDirectory } from '../disk/checked-file.ts';
 import type { Done } from '../disk/disk.ts';
 import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.ts';
 import { ForeignSegments } from '../snapshots/foreign-segments.ts';
-import { SnapshotFiles } from '../snapshots/snapshot-files.ts';
 import { outputStep } from './output-file.ts';
 
 /** Parameters of the new directory. */
@@ -30,9 +26,10 @@ export interface NewDirectoryInput {
   /** The log base with the new cluster's first configuration. The logs of joining servers start
    * from it. */
   readonly origin: LogBase;
-  /** The header of the snapshot from which the new log starts. `chunks` has the snapshot's rows. */
-  readonly header: SnapshotHeader;
-  readonly chunks: StateChunks;
+  /** The position from which the new log starts. */
+  readonly base: LogBase;
+  /** Writes the snapshot at `base` into the directory, durably. */
+  readonly writeSnapshot: () => Promise<void>;
   /** Path of the backup file from which log entries are copied; null: no entries are copied. */
   readonly backup: string | null;
   /** The entries that follow the backup's entries, in ascending order. @default there are none */
@@ -46,7 +43,7 @@ export interface NewDirectoryInput {
 /** Creates the directory's content, durably. After an error the directory must be emptied.
  * @throws QuorateError when the disk fails; errors of `laterEntries` */
 export async function writeNewDirectory(input: NewDirectoryInput): Promise<void> {
-  const { directory: location, identity, origin, header } = input;
+  const { directory: location, identity, origin, base } = input;
   const { disk, directory } = location;
   const logDirectory = `${directory}/log`;
   const segments = new ForeignSegments(
@@ -69,10 +66,9 @@ export async function writeNewDirectory(input: NewDirectoryInput): Promise<void>
   } finally {
     segments.close();
   }
-  const snapshots = new SnapshotFiles(directory, { ...location, log: silentLog });
-  await outputStep((done) => snapshots.write(header, input.chunks, done));
-  const begins = { hardState: { term: header.base.term, vote: 0 }, sequence: 1 };
-  const manifest = { origin, base: header.base, firstSegment: 1, archive: segments.ranges, begins };
+  await input.writeSnapshot();
+  const begins = { hardState: { term: base.term, vote: 0 }, sequence: 1 };
+  const manifest = { origin, base, firstSegment: 1, archive: segments.ranges, begins };
   await outputStep((done) =>
     saveManifest({ ...location, directory: logDirectory }, manifest, done),
   );

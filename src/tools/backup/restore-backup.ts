@@ -29,21 +29,15 @@ import { closedMarkName } from '../../server/secret/closed-mark.ts';
 import { readConfig } from '../../server/settings/config.ts';
 import { clusterNameDefault } from '../../server/settings/settings.ts';
 import type { Machine } from '../../state/machine.ts';
-import {
-  bumpedFloor,
-  floorAt,
-  numbersBehind,
-  replacedBy,
-  rowsForNewCluster,
-} from '../../state/new-cluster.ts';
-import { StateChunks } from '../../state/snapshots/state-codec.ts';
+import { bumpedFloor, floorAt, numbersBehind, replacedBy } from '../../state/new-cluster.ts';
 import { isOfLock } from '../../storage/directory/directory-lock.ts';
 import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.ts';
 import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.ts';
 import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.ts';
 import { ImportRows } from '../migrate/import-rows.ts';
-import { withTemporaryStore } from '../temporary-store.ts';
+import { type TemporaryStore, withTemporaryStore } from '../temporary-store.ts';
 import { type BackupSummary, type Reported, readWhole, withMigratedBackup } from './backup.ts';
+import { type FirstState, writeFirstSnapshot } from './first-snapshot.ts';
 
 /** The names that a data directory may contain, besides our lock, and still count as empty. The
  * file system creates `lost+found` itself. In the image and the Debian package, the account's own
@@ -125,16 +119,18 @@ export async function restoreBackup(
       return sourceOf(present, { summary: { ...summary, ...original }, machine }, options);
     };
     return withTemporaryStore(present, parent, (store) =>
-      restoreFrom(() => read(store), options, reported),
+      restoreFrom(() => read(store), options, reported, store),
     );
   });
 }
 
-/** Like `restoreBackup`, with the state that `read` returns. */
+/** Like `restoreBackup`, with the state that `read` returns.
+ * @param store the store into which `read` loads that state. It is closed afterwards. */
 export async function restoreFrom<From>(
   read: () => Promise<Source<From>>,
   options: RestoreArguments,
   reported: Reported,
+  store?: TemporaryStore,
 ): Promise<RestoredCluster<From>> {
   const usual = checkArguments(options);
   const source = await read();
@@ -149,12 +145,16 @@ export async function restoreFrom<From>(
   const made = await newCluster(source, { id, cluster }, options);
   const segmentBytesMax = options.segmentBytesMax ?? segmentBytesFor(data);
   const input = { directory: directoryAt(data), backup, segmentBytesMax, progress: reported };
-  await writeNewDirectory({ ...input, ...made, laterEntries }).catch((error: Error) => {
-    emptyRestored(data);
-    throw error instanceof QuorateError ? error : new QuorateError('DISK_FAILED', error.message);
-  });
+  const { base } = made.header;
+  const writeSnapshot = () => writeFirstSnapshot(data, { ...made, machine }, store);
+  await writeNewDirectory({ ...input, ...made, base, writeSnapshot, laterEntries }).catch(
+    (error) => {
+      emptyRestored(data);
+      throw error instanceof QuorateError ? error : new QuorateError('DISK_FAILED', error.message);
+    },
+  );
   const { clusterId } = made.identity.membership;
-  const { index } = made.header.base;
+  const { index } = base;
   const { revision } = machine;
   const ids = replaces.map((each) => each.clusterId);
   const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
@@ -240,7 +240,7 @@ async function newCluster(
   { machine, origin: from, fingerprint, replaces }: Source<unknown>,
   { id: name, cluster: clusterName }: Names,
   options: RestoreArguments,
-): Promise<Pick<NewDirectoryInput, 'identity' | 'origin' | 'header' | 'chunks'>> {
+): Promise<Pick<NewDirectoryInput, 'identity' | 'origin'> & Omit<FirstState, 'machine'>> {
   const { peers = [], bumpRevision = 0, incarnation = randomHex() } = options;
   const privateKey = options.privateKey ?? (await generatePeerKey());
   const alone = bootstrapAlone(clusterName, { peerId: peerIdOfKey(privateKey), incarnation, name });
@@ -252,12 +252,11 @@ async function newCluster(
   // clusters from the beginning.
   const origin = { ...alone.base, configuration: { ...alone.base.configuration, replaces } };
   const membership = { ...alone.membership, clusterId };
-  const { base, timeMillis, version, rows } = machine.freeze();
-  const index = numbersBehind(base.index, floorAt(Date.now()));
+  const { appliedTerm: term, timeMillis, version } = machine;
+  const index = numbersBehind(machine.appliedIndex, floorAt(Date.now()));
   const restored = { clusterName, index, peers, group: [] };
   const time = new Date().toISOString();
   const reason = `restored by the operator on ${hostname()} at ${time}, from ${from}`;
-  const { term } = base;
   const configuration = { ...origin.configuration, reason };
   const beginning = { index, term, timeMillis, reason, bootstrapMember: membership.memberId };
   return {
@@ -269,7 +268,7 @@ async function newCluster(
       timeMillis,
       version,
     },
-    chunks: new StateChunks(rowsForNewCluster(rows, beginning)),
+    beginning,
   };
 }
 

@@ -129,7 +129,7 @@ export async function restoreToPoint(
         laterEntries: replay.entriesWithRecords(),
       };
       const written = (done: number, total: number) => listener.progress('written', done, total);
-      return restoreFrom(async () => source, options, written);
+      return restoreFrom(async () => source, options, written, store);
     });
     if (restored !== null) return restored;
   }

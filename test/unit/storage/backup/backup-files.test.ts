@@ -7,6 +7,7 @@
 import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { silentLog } from '../../../../src/base/log.ts';
 import type { Entry, Membership } from '../../../../src/raft/types.ts';
 import { StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
 import { encodeBackup } from '../../../../src/storage/backup/backup-format.ts';
@@ -14,7 +15,8 @@ import { type ReadBackup, readBackup } from '../../../../src/storage/backup/back
 import { type Identity, loadIdentity } from '../../../../src/storage/directory/directory-files.ts';
 import type { Done } from '../../../../src/storage/disk/disk.ts';
 import { writeNewDirectory } from '../../../../src/storage/offline/new-directory.ts';
-import { writeOutput } from '../../../../src/storage/offline/output-file.ts';
+import { outputStep, writeOutput } from '../../../../src/storage/offline/output-file.ts';
+import { SnapshotFiles } from '../../../../src/storage/snapshots/snapshot-files.ts';
 import { countingSink } from '../../../../src/storage/snapshots/snapshot-reader.ts';
 import { Bench } from '../../../support/state/fixtures.ts';
 import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
@@ -150,12 +152,13 @@ async function restore(disk: MemoryDisk): Promise<void> {
   bench.put('key', 'value');
   const { rows } = bench.machine.freeze();
   const header = { clusterId: 'cluster-2', base: begins, timeMillis: 1, version: 1 };
+  const snapshots = new SnapshotFiles('data', { disk, checksum, log: silentLog });
   const order = {
     directory: { disk, directory: 'data', checksum, newHash },
     identity,
     origin: base,
-    header,
-    chunks: new StateChunks(rows),
+    base: begins,
+    writeSnapshot: () => outputStep((done) => snapshots.write(header, new StateChunks(rows), done)),
     backup: path,
     segmentBytesMax: 4096,
     progress: () => {},
