@@ -6,8 +6,9 @@
 
 import type { ErrorInfo } from '../../base/errors.ts';
 import { topicBytesMax } from '../../base/limits.ts';
+import type { TurnBatcher } from '../../base/turn-batcher.ts';
 import { methods, responseOf } from '../../proto/client/api.ts';
-import { TurnBatch } from '../../proto/client/turn-batch.ts';
+import { itemBytes, joinBatcher } from '../../proto/client/join-batcher.ts';
 import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import { type Decoded, encode, type Writable } from '../../proto/protobuf.ts';
 import { Link, type LinkDeps, type Receiver, type Reply } from '../connection/link.ts';
@@ -40,7 +41,7 @@ export class Line implements Receiver {
   silentTicks = 0;
   hasBroadcast = false;
   readonly #handlers: LineHandlers;
-  readonly #steps: TurnBatch<{ readonly step: Step }>;
+  readonly #steps: TurnBatcher<{ readonly step: Step }>;
   /** The id of the call; 0: no step was sent yet. */
   #id = 0;
   #usedBytes = 0;
@@ -48,7 +49,7 @@ export class Line implements Receiver {
 
   constructor(settings: ClientSettings, deps: LinkDeps, handlers: LineHandlers) {
     this.#handlers = handlers;
-    this.#steps = new TurnBatch(deps.clock, (steps) => this.link.postNow(() => this.#post(steps)));
+    this.#steps = joinBatcher(deps.clock, (steps) => this.link.postNow(() => this.#post(steps)));
     this.link = new Link(settings, deps, {
       opened: () => handlers.opened(this),
       closed: () => this.#end(null),
@@ -66,7 +67,7 @@ export class Line implements Receiver {
     const dataBytes = step.$case === 'message' ? (step.value.data?.length ?? 0) : 0;
     const bytes =
       step.$case === 'topics' ? topicBytesMax * (step.value.topics?.length ?? 0) : dataBytes;
-    if (this.link.isOpen) this.#steps.add({ step }, bytes);
+    if (this.link.isOpen) this.#steps.add({ step }, itemBytes + bytes);
   }
 
   replied({ error, response }: Reply): void {

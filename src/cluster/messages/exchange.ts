@@ -3,8 +3,8 @@
  * them when two servers meet, and then the changes. Servers without programs begin no exchange.
  *
  * Invariants: a server whose topics are not known for sure gets every broadcast. When a frame
- * between two servers is lost, they tell each other all, and report a gap to their programs. Changes
- * of topics never pile up in front of messages: in a flood, a server says that it wants all.
+ * between two servers is lost, they tell each other all, and report a gap to their programs.
+ * Changes of topics never pile up before messages: in a flood, a server says that it wants all.
  */
 
 import type { Clock } from '../../base/clock.ts';

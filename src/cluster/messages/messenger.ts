@@ -159,7 +159,7 @@ export class Messenger {
     const { clock, transport, gossip } = this.#deps;
     const { from, to, hops } = envelope;
     if (to === transport.self) {
-      clock.afterTurn(() => this.#received(envelope));
+      clock.atTurnEnd(() => this.#received(envelope));
       return true;
     }
     const mayRelay = (peer: PeerId): boolean => peer !== from && peer !== previous;

@@ -51,7 +51,7 @@ export class LocalStream implements ClientStream {
 
   send(frames: readonly Uint8Array[]): boolean {
     if (this.#reason !== null || this.#unreadBytes > unreadBytesMax) return false;
-    if (this.#queued.length === 0) nodeClock.afterTurn(() => this.#flush());
+    if (this.#queued.length === 0) nodeClock.atTurnEnd(() => this.#flush());
     for (const frame of frames) {
       this.#queued.push(frame);
       this.#unreadBytes += frame.length;

@@ -8,9 +8,10 @@
 import type { ErrorInfo } from '../../../base/errors.ts';
 import { messageBytesMax, topicBytesMax } from '../../../base/limits.ts';
 import { isOneLine } from '../../../base/text/one-line.ts';
+import type { TurnBatcher } from '../../../base/turn-batcher.ts';
+import { itemBytes, joinBatcher } from '../../../proto/client/join-batcher.ts';
 import { addressesForRemote } from '../../../proto/client/remote-view.ts';
 import { type Tags, whyNoTags } from '../../../proto/client/tags.ts';
-import { TurnBatch } from '../../../proto/client/turn-batch.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import type { Decoded } from '../../../proto/protobuf.ts';
 import type { AttachedProgram, ProgramEvent } from '../../../replica/programs.ts';
@@ -53,7 +54,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
   readonly #memory: Reservation | undefined;
   /** The topics that the program has named, and whether its user may read each. */
   readonly #topics = new Map<string, boolean>();
-  readonly #events: TurnBatch<{ readonly event: ProgramEvent }>;
+  readonly #events: TurnBatcher<{ readonly event: ProgramEvent }>;
   #program: AttachedProgram | null = null;
   #members: ReturnType<typeof reportMembers> | null = null;
   #stopChecks = (): void => {};
@@ -63,7 +64,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     this.#backend = backend;
     this.#call = call;
     this.#memory = call.account && new Reservation(call.account, 'kept');
-    this.#events = new TurnBatch(backend.clock, (events) => call.isClosed || call.send({ events }));
+    this.#events = joinBatcher(backend.clock, (events) => call.isClosed || call.send({ events }));
     call.onDrained(() => {
       call.setPaused(false);
       this.#members?.report();
@@ -223,7 +224,9 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
 
   #send(event: ProgramEvent): void {
     const dataBytes = event.$case === 'message' ? (event.value.data?.length ?? 0) : 0;
-    this.#events.add({ event }, event.$case === 'members' ? Number.POSITIVE_INFINITY : dataBytes);
+    this.#events.add({ event }, itemBytes + dataBytes);
+    // A list of members may be large.
+    if (event.$case === 'members') this.#events.flush();
   }
 
   #fail(error: ErrorInfo): void {
