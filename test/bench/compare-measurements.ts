@@ -8,7 +8,8 @@
 import * as works from './compare-works.ts';
 import { runEtcdBenchmark } from './etcd-benchmark.ts';
 import type { LoadedCluster } from './loaded-cluster.ts';
-import { type Figures, figuresOf, type InTurn, type Point, spread } from './points.ts';
+import { type Figures, figuresOf, type Point, spread } from './points.ts';
+import { turns } from './turns.ts';
 
 /** A cluster. The measurements on it follow each other, in the order of this file. */
 export interface Stage {
@@ -27,7 +28,7 @@ export interface Measurement {
   readonly name: string;
   readonly stage: Stage;
   /** @param seconds how long a load lasts */
-  readonly take: (loaded: LoadedCluster, seconds: number, inTurn: InTurn) => Promise<Figures>;
+  readonly take: (loaded: LoadedCluster, seconds: number) => Promise<Figures>;
 }
 
 /** Each load runs this long before it is measured, milliseconds. */
@@ -43,9 +44,9 @@ const [three, five] = [shared(3), shared(5)];
 function load(point: Point, stage = three): Measurement {
   // With large values, a system would write its backlog to the disk in the turns of the others.
   const isSliced = stage.isShared && point.valueBytes === undefined;
-  const take: Measurement['take'] = async (loaded, seconds, inTurn) => {
-    const slicing = { slices: isSliced ? Math.ceil(seconds / sliceSeconds) : 1, inTurn };
-    return figuresOf(await loaded.measure(point, seconds, warmMillis, { slicing }), point);
+  const take: Measurement['take'] = async (loaded, seconds) => {
+    const slices = isSliced ? Math.ceil(seconds / sliceSeconds) : 1;
+    return figuresOf(await loaded.measure(point, seconds, warmMillis, { slices }), point);
   };
   return { name: point.name, stage, take };
 }
@@ -69,8 +70,7 @@ function alone(name: string, take: Measurement['take'], more: Partial<Stage> = {
 }
 
 function benchmark(name: string, command: 'put' | 'range'): Measurement {
-  const take: Measurement['take'] = (loaded, _, inTurn) =>
-    inTurn(() => runEtcdBenchmark(loaded, command));
+  const take: Measurement['take'] = (loaded) => turns.run(() => runEtcdBenchmark(loaded, command));
   return { name, stage: three, take };
 }
 

@@ -15,7 +15,7 @@ import { everyContender } from './contenders.ts';
 import type { System } from './load-client.ts';
 import { LoadedCluster } from './loaded-cluster.ts';
 import type { Contender } from './peers/cluster.ts';
-import type { Figures, InTurn } from './points.ts';
+import type { Figures } from './points.ts';
 
 const distantProgram = fileURLToPath(new URL('./compare-distant.ts', import.meta.url));
 
@@ -56,9 +56,9 @@ export async function measureHere(scene: Scene, order: Order): Promise<Outcome> 
     await loaded.attempt(async () => stage.prepare?.(loaded));
     started.push([loaded, ids]);
   }
-  const [results, inTurn] = [[] as Result[], newTurns()];
+  const results: Result[] = [];
   const take = async (loaded: LoadedCluster, id: MeasurementId, round: number): Promise<void> => {
-    const figures = await measurements[id].take(loaded, seconds, inTurn);
+    const figures = await measurements[id].take(loaded, seconds);
     results.push({ id, system: loaded.contender.system, round, figures });
     const words = Object.entries(figures).map(([name, one]) => `${name} ${one.toFixed(1)}`);
     loaded.say(`${measurements[id].name}: ${words.slice(0, 4).join(', ')}`);
@@ -70,15 +70,6 @@ export async function measureHere(scene: Scene, order: Order): Promise<Outcome> 
     }
   }
   return { results, failures: started.flatMap(([{ failure }]) => failure ?? []) };
-}
-
-function newTurns(): InTurn {
-  let last: Promise<unknown> = Promise.resolve();
-  return (work) => {
-    const result = last.then(work);
-    last = result.catch(() => {});
-    return result;
-  };
 }
 
 /** The same with three servers in network namespaces. The clients are in a fourth, which is at no

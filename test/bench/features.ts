@@ -1,6 +1,6 @@
 /**
  * `make bench-features`: the time of each feature that users call, small and large, beside the peer
- * that can do the same. In each round, each system gets a new cluster of three servers, in turn.
+ * that can do the same. In each round, each system gets a new cluster of three, and all take turns.
  * Plain writes, reads, ranges and watchers are in compare.ts. Exit code 1: something has failed.
  *
  * Settings, from the environment: ONLY=import,zk-multi,… (a wrong name lists them all);
@@ -14,6 +14,7 @@ import { markdown, shown } from './compare-report.ts';
 import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.ts';
 import { commandFeatures } from './features/command-features.ts';
 import { etcdFeatures } from './features/etcd-features.ts';
+import { fleetFeatures } from './features/fleet-features.ts';
 import { type Feature, Site, type Timing } from './features/site.ts';
 import { zookeeperFeatures } from './features/zookeeper-features.ts';
 import type { System } from './load-client.ts';
@@ -21,8 +22,9 @@ import type { Contender } from './peers/cluster.ts';
 import { medianOf } from './points.ts';
 import { baselineBuild, ownBuild } from './quorate-client.ts';
 import { Settings } from './settings.ts';
+import { turns } from './turns.ts';
 
-const all = [...etcdFeatures, ...zookeeperFeatures, ...commandFeatures];
+const all = [...etcdFeatures, ...zookeeperFeatures, ...fleetFeatures, ...commandFeatures];
 const settings = new Settings(process.env);
 const ids = settings.some(
   'ONLY',
@@ -39,15 +41,13 @@ settings.endIfFaulty('bench-features');
 const results = new Map<string, number[]>();
 const failures: string[] = [];
 
-await play(rounds * 900_000, async (scene) => {
+await play(rounds * 1_800_000, async (scene) => {
   scene.reporter.title('The features of Quorate beside its peers: one machine, in turn');
   const about = introduce(chosen, scene.reporter);
   for (let round = 0; round < rounds; round++) {
-    for (const contender of inTurn(installedOf(chosen), round)) {
-      if (!features.some((feature) => timingOf(feature, contender.system))) continue;
-      scene.reporter.step(`Round ${round + 1} of ${rounds}: ${contender.name}`);
-      await measure(scene, contender);
-    }
+    scene.reporter.step(`Round ${round + 1} of ${rounds}`);
+    const isNeeded = ({ system }: Contender) => features.some((one) => timingOf(one, system));
+    await measure(scene, inTurn(installedOf(chosen), round).filter(isNeeded));
   }
   const method = `Rounds: ${rounds}. Three servers. With a ratio above 1, Quorate is slower.`;
   const report = [about.join('\n'), method, table(), ...failures].join('\n\n');
@@ -64,26 +64,36 @@ function timesOf({ id }: Feature, system: System): readonly number[] {
   return results.get(`${system} ${id}`) ?? [];
 }
 
-async function measure(scene: Scene, { system, name, cluster: clusterOf }: Contender) {
-  const cluster = await clusterOf(3);
-  scene.atEnd(() => cluster.stop());
-  await cluster.start();
-  await cluster.level();
-  const build = system === 'baseline' ? (baselineBuild as string) : ownBuild;
-  const site = new Site((await cluster.leader()).address, build);
-  scene.atEnd(() => site.close());
-  for (const feature of features) {
-    const timing = timingOf(feature, system);
-    if (timing === undefined) continue;
-    const millis = await site.once(timing).catch((error: Error) => {
-      failures.push(`${name}, ${feature.id}: ${error.message}`);
-      return Number.NaN;
-    });
-    results.set(`${system} ${feature.id}`, [...timesOf(feature, system), millis]);
-    scene.reporter.say(`${feature.id}: ${shown(millis)} ms`);
+async function measure(scene: Scene, contenders: readonly Contender[]): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  scene.atEnd(() => stack.disposeAsync());
+  const sites = new Map<Contender, Site>();
+  for (const contender of contenders) {
+    const cluster = stack.adopt(await contender.cluster(3), (one) => one.stop());
+    await cluster.start();
+    await cluster.level();
+    const build = contender.system === 'baseline' ? (baselineBuild as string) : ownBuild;
+    const site = new Site((await cluster.leader()).address, build);
+    sites.set(
+      contender,
+      stack.adopt(site, (one) => one.close()),
+    );
   }
-  await site.close();
-  await cluster.stop();
+  for (const feature of features) {
+    const time = async ([{ system, name }, site]: [Contender, Site]): Promise<void> => {
+      const timing = timingOf(feature, system);
+      if (timing === undefined) return;
+      const millis = await turns
+        .run(() => site.once(timing))
+        .catch((error: Error) => {
+          failures.push(`${name}, ${feature.id}: ${error.message}`);
+          return Number.NaN;
+        });
+      results.set(`${system} ${feature.id}`, [...timesOf(feature, system), millis]);
+      scene.reporter.say(`${feature.id}, ${name}: ${shown(millis)} ms`);
+    };
+    await Promise.all(sites.entries().map(time));
+  }
 }
 
 /** A ratio is formed within each round, so that both of its times come from the same minutes. */

@@ -104,7 +104,7 @@ export class LoadedCluster {
     point: Point,
     seconds: number,
     warmMillis = 500,
-    more?: Pick<Measuring, 'begins' | 'slicing'>,
+    more?: Pick<Measuring, 'begins' | 'slices'>,
   ): Promise<Sample> {
     const { contender, load, cluster } = this;
     const targets = await this.targets();

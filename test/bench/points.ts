@@ -6,6 +6,7 @@ import type { System } from './load-client.ts';
 import type { LoadOrder, LoadResult } from './load-messages.ts';
 import type { LoadProcess } from './load-process.ts';
 import { cpuSeconds, threadSeconds } from './process-cost.ts';
+import { turns } from './turns.ts';
 
 /** Bytes of every record and value. */
 export const recordBytes = 256;
@@ -92,13 +93,9 @@ export interface Measuring {
   readonly warmMillis: number;
   /** Called when the measured time begins. */
   readonly begins?: (() => void) | undefined;
-  /** Divides the time into slices, between which other systems have their turns.
-   * @default one slice */
-  readonly slicing?: { readonly slices: number; readonly inTurn: InTurn } | undefined;
+  /** Between the slices of the time, other systems have their turns. @default 1 */
+  readonly slices?: number;
 }
-
-/** Runs work when no other work of the same function does, in the order of the calls. */
-export type InTurn = <Result>(work: () => Promise<Result>) => Promise<Result>;
 
 /** Each slice but the first runs this long before it is measured, milliseconds: until the calls
  * that began together have spread out. */
@@ -106,12 +103,10 @@ const rampMillis = 200;
 
 /** Measures one point once, with fresh clients. */
 export async function measurePoint(point: Point, measuring: Measuring): Promise<Sample> {
-  const { system, targets, pids, load, seconds, warmMillis } = measuring;
+  const { system, targets, pids, load, seconds, warmMillis, slices = 1 } = measuring;
   const { operation, isSpread = false, outstanding, beginsPerSecond = null } = point;
   const { clients = isSpread ? targets.length : 1 } = point;
   const { batchRecords, groupRecordsMax, valueBytes = recordBytes } = point;
-  const atOnce: InTurn = (work) => work();
-  const { slices = 1, inTurn = atOnce } = measuring.slicing ?? {};
   const order = {
     ...{ system, clients, isSpread, targets, operation, outstanding, beginsPerSecond },
     ...{ batchRecords, recordBytes: valueBytes, groupRecordsMax },
@@ -134,8 +129,8 @@ export async function measurePoint(point: Point, measuring: Measuring): Promise<
     await load.report({ type: 'rest' }, 'rests');
     return soFar;
   };
-  let result = await inTurn(() => measureSlice(1));
-  for (let at = 2; at <= slices; at++) result = await inTurn(() => measureSlice(at));
+  let result = await turns.run(() => measureSlice(1));
+  for (let at = 2; at <= slices; at++) result = await turns.run(() => measureSlice(at));
   const perOperation = (micros: number): number => micros / Math.max(1, result.operations);
   const isKnown = !Number.isNaN(serverSeconds);
   // A thread that has ended within a slice has a negative count.

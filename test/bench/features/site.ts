@@ -13,7 +13,9 @@ import { etcdProgram } from '../../support/etcd/etcd-programs.ts';
 import { clusterDirectory } from '../peers/cluster.ts';
 import { called } from '../peers/etcd-client.ts';
 import { UnaryCalls } from '../peers/unary-calls.ts';
+import { medianOf } from '../points.ts';
 import { connectBuilt, secret } from '../quorate-client.ts';
+import { turns } from '../turns.ts';
 
 /** Takes the time of one use of a feature, milliseconds. */
 export type Timing = (site: Site) => Promise<number>;
@@ -29,8 +31,10 @@ export interface Feature {
   readonly zookeeper?: Timing;
 }
 
-/** How long `perCall` warms up, and how long it then measures, milliseconds. */
-const [warmMillis, measuredMillis] = [400, 400];
+/** How long `perCall` warms up, and how long each of its measured slices is, milliseconds. A small
+ * call has to run some thousand times until V8 has optimised its code in all servers. */
+const [warmMillis, sliceMillis] = [4000, 300];
+const slices = 5;
 
 const timeoutMillis = 60_000;
 
@@ -72,8 +76,9 @@ export class Site {
   }
 
   /** A new client of the built library. */
-  async connect(): Promise<Client> {
-    const client = await connectBuilt({ targets: [this.address], timeoutMillis }, this.#build);
+  async connect(more?: { readonly join: true }): Promise<Client> {
+    const options = { targets: [this.address], timeoutMillis, ...more };
+    const client = await connectBuilt(options, this.#build);
     this.#clients.push(client);
     return client;
   }
@@ -120,7 +125,7 @@ export async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - begunAt;
 }
 
-/** The mean time of `work` after a warm-up, milliseconds. Each call gets a number of its own.
+/** The usual time of `work` after a warm-up, milliseconds. Each call gets a number of its own.
  * @param prepare runs before each call, and is not timed */
 export async function perCall(
   work: (n: number) => Promise<unknown>,
@@ -138,7 +143,12 @@ export async function perCall(
     return sum / (n - first);
   };
   await meanWithin(warmMillis);
-  return meanWithin(measuredMillis);
+  const means: number[] = [];
+  while (means.length < slices) {
+    await turns.pass();
+    means.push(await meanWithin(sliceMillis));
+  }
+  return medianOf(means);
 }
 
 /** The results of `make` for the numbers below `count`. */
