@@ -24,6 +24,7 @@ import { parseArgs } from 'node:util';
 import { failedFiles, noteOutcome } from './runner/failed-files.ts';
 import {
   coverageDirectory,
+  endSharedProcesses,
   type FileResult,
   killRunningFiles,
   runFile,
@@ -117,7 +118,8 @@ async function repeatFailed(files: readonly TestFile[], options: RunOptions): Pr
     const first = results.get(file.name) as FileResult;
     if (first.failed === 0) continue;
     console.log(`once more, alone: ${file.name}`);
-    if ((await runAndReport(file, options)).failed === 0) flaky.set(file.name, first);
+    const second = await runAndReport({ ...file, sharesProcess: false }, options);
+    if (second.failed === 0) flaky.set(file.name, first);
   }
 }
 
@@ -130,7 +132,9 @@ async function runAll(options: RunOptions): Promise<number> {
   const unmatched = options.filters.filter(
     (part) => !found.some(({ name }) => name.includes(part)),
   );
-  const files = takeShard(found);
+  // A soak's files run too long to gain from sharing, and V8 writes its counts at the exit.
+  const mayShare = !isSoak && !options.coverage;
+  const files = takeShard(found).map((one) => (mayShare ? one : { ...one, sharesProcess: false }));
   if (unmatched.length > 0 || files.length === 0) {
     console.log(`no test file in ${options.root} matches: ${unmatched.join(' ') || '(all)'}`);
     console.log('\n0 passed, 1 failed, 0 skipped');
@@ -141,7 +145,9 @@ async function runAll(options: RunOptions): Promise<number> {
   const computing = together.filter((file) => !file.hasRealTime);
   const waiting = together.filter((file) => file.hasRealTime);
   await Promise.all([
-    runTogether(computing, options.jobs ?? availableParallelism(), options),
+    runTogether(computing, options.jobs ?? availableParallelism(), options).then(
+      endSharedProcesses,
+    ),
     runTogether(waiting, options.jobs ?? realTimeJobs, options),
   ]);
   await runTogether(

@@ -33,14 +33,15 @@ export function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): bo
 }
 
 /**
- * Whether anything of a group still runs. Where nobody collects orphans (a container without an
- * init), dead ones stay in the group as zombies: they do not count.
+ * Whether anything of a child's group still runs, besides the child. Where nobody collects orphans
+ * (a container without an init), dead ones stay in the group as zombies: they do not count.
  */
-function groupRuns(child: ChildProcess): boolean {
+export function groupRuns(child: ChildProcess): boolean {
   if (!signalGroup(child, 0)) return false;
-  if (process.platform !== 'linux') return true;
+  // Without /proc, a shared process that waits for a file hides the rest of its group.
+  if (process.platform !== 'linux') return (child.exitCode ?? child.signalCode) !== null;
   return readdirSync('/proc').some((pid) => {
-    if (!/^\d+$/.test(pid)) return false;
+    if (!/^\d+$/.test(pid) || Number(pid) === child.pid) return false;
     try {
       const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
       // The command's name, in brackets, may hold anything; state, parent and group follow it.

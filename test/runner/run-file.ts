@@ -1,16 +1,24 @@
 /**
- * Runs one test file in a Node process of its own, and reads what uvu says. It checks what uvu
- * leaves open: a hard time limit, a file without a test, and processes that are left behind.
+ * Runs one test file in a Node process, and reads what uvu says. It checks what uvu leaves open: a
+ * hard time limit, a file without a test, and processes that are left behind.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { isSoak } from '../soak.ts';
 import { compileCache } from './compile-cache.ts';
 import { inOwnNetwork } from './own-network.ts';
-import { clearGroup, leftoverGraceMillis, runInBackground, signalGroup } from './process-group.ts';
+import {
+  clearGroup,
+  groupRuns,
+  leftoverGraceMillis,
+  runInBackground,
+  signalGroup,
+} from './process-group.ts';
 import type { TestFile } from './test-files.ts';
 
 /** These tests run the program as users have it. Counting for the coverage would slow it down. */
@@ -23,6 +31,10 @@ const outputCharsMax = 400_000;
 export const coverageDirectory = resolve('coverage/tmp');
 
 const setupErrors = new URL('setup-errors.mjs', import.meta.url).href;
+const sharedMain = fileURLToPath(new URL('shared-main.mjs', import.meta.url));
+
+/** What a shared process prints when a file has passed, instead of exiting. */
+const endMark = '\0the file has ended\0';
 
 /** A skipped test, as `testWith` of requirements.ts reports it. */
 export interface Skip {
@@ -42,7 +54,10 @@ export interface FileResult {
 }
 
 const running = new Set<ChildProcess>();
+/** Shared processes that wait for a file, and whether each has a low priority. */
+const idle = new Map<ChildProcess, boolean>();
 
+/** @returns a function that stops listening, and gives the output */
 function keepOutput(child: ChildProcess): () => string {
   const parts: string[] = [];
   let chars = 0;
@@ -60,8 +75,9 @@ function keepOutput(child: ChildProcess): () => string {
   child.stdout?.setEncoding('utf8').on('data', take);
   child.stderr?.setEncoding('utf8').on('data', take);
   return () => {
+    for (const stream of [child.stdout, child.stderr]) stream?.off('data', take);
     if (cut > 0) parts.splice(1, 0, `\n… ${cut} characters left out …\n`);
-    return parts.join('');
+    return parts.join('').replace(endMark, '');
   };
 }
 
@@ -90,6 +106,8 @@ interface Ending {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
   readonly timedOut: boolean;
+  /** The process is a shared one, and can take another file. */
+  readonly isIdle: boolean;
   readonly leftBehind: boolean;
 }
 
@@ -102,24 +120,29 @@ function errorOf(file: TestFile, ending: Ending, failed: number, total: number):
   return null;
 }
 
-function waitForExit(
+/** Waits until the process has exited, or a shared one has printed the mark. */
+function waitForEnd(
   child: ChildProcess,
   limitSeconds: number,
 ): Promise<Omit<Ending, 'leftBehind'>> {
   return new Promise((done) => {
     let timedOut = false;
+    let tail = '';
     const timer = setTimeout(() => {
       timedOut = true;
       signalGroup(child, 'SIGKILL');
     }, limitSeconds * 1000);
-    child.once('exit', (code, signal) => {
+    const end = (code: number | null, signal: NodeJS.Signals | null, isIdle = false): void => {
       clearTimeout(timer);
-      done({ code, signal, timedOut });
-    });
-    child.once('error', () => {
-      clearTimeout(timer);
-      done({ code: 127, signal: null, timedOut });
-    });
+      child.off('exit', end).off('error', fail).stdout?.off('data', look);
+      done({ code, signal, timedOut, isIdle });
+    };
+    const fail = (): void => end(127, null);
+    const look = (text: string): void => {
+      tail = (tail + text).slice(-endMark.length);
+      if (tail === endMark && !timedOut) end(0, null, true);
+    };
+    child.on('exit', end).on('error', fail).stdout?.on('data', look);
   });
 }
 
@@ -145,31 +168,54 @@ function environmentFor(file: TestFile, coverage: boolean, home: string): NodeJS
   };
 }
 
-async function runProcess(file: TestFile, env: NodeJS.ProcessEnv): Promise<FileResult> {
-  const none = { passed: 0, failed: 1, skips: [], seconds: 0, output: '' };
-  if (file.fault !== null) return { ...none, fault: file.fault };
-  const begin = performance.now();
-  const node = [process.execPath, '--import', setupErrors, file.path];
+function startProcess(file: TestFile, env: NodeJS.ProcessEnv): ChildProcess {
+  const main = file.sharesProcess ? sharedMain : file.path;
+  const node = [process.execPath, '--import', setupErrors, main];
   const [program, ...words] = file.hasRealTime && !file.needsRegistry ? inOwnNetwork(node) : node;
   // A group of its own, so that whatever the file starts can be found and ended with it.
   const child = spawn(program as string, words, {
     detached: true,
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: ['ignore', 'pipe', 'pipe', ...(file.sharesProcess ? ['ipc' as const] : [])],
     env,
   });
-  running.add(child);
   if (file.isInBackground) runInBackground(child);
+  return child;
+}
+
+/** Gives a file to a shared process that is idle, or to a new one. */
+function sendToShared(file: TestFile, env: NodeJS.ProcessEnv): ChildProcess {
+  const fits = (one: ChildProcess) => one.connected && idle.get(one) === file.isInBackground;
+  const child = idle.keys().find(fits) ?? startProcess(file, env);
+  idle.delete(child);
+  child.send({ path: file.path, env, endMark });
+  return child;
+}
+
+/** Waits for the last output of a process that has ended. */
+async function closePipes({ stdout, stderr }: ChildProcess): Promise<void> {
+  // A process that left the group may hold a pipe open for ever: do not wait for it.
+  const signal = AbortSignal.timeout(leftoverGraceMillis);
+  for (const pipe of [stdout, stderr]) {
+    if (pipe?.closed === false) await once(pipe, 'close', { signal }).catch(() => pipe.destroy());
+  }
+}
+
+async function runProcess(file: TestFile, env: NodeJS.ProcessEnv): Promise<FileResult> {
+  const none = { passed: 0, failed: 1, skips: [], seconds: 0, output: '' };
+  if (file.fault !== null) return { ...none, fault: file.fault };
+  const begin = performance.now();
+  const child = file.sharesProcess ? sendToShared(file, env) : startProcess(file, env);
+  running.add(child);
   const output = keepOutput(child);
-  const closed = new Promise<void>((done) => child.once('close', () => done()));
-  const ended = await waitForExit(child, file.limitSeconds);
+  let ended = await waitForEnd(child, file.limitSeconds);
+  // A helper that ends with its parent, such as a command's guard, is not left behind.
+  if (ended.isIdle && groupRuns(child)) {
+    child.disconnect();
+    ended = await waitForEnd(child, file.limitSeconds);
+  }
   const leftBehind = await clearGroup(child);
-  // A process that left the group may hold the pipe open for ever: do not wait for it.
-  await Promise.race([
-    closed,
-    new Promise((wake) => setTimeout(wake, leftoverGraceMillis).unref()),
-  ]);
-  child.stdout?.destroy();
-  child.stderr?.destroy();
+  if (ended.isIdle && !leftBehind) idle.set(child, file.isInBackground);
+  else await closePipes(child);
   running.delete(child);
   const text = output();
   const { total, passed, skipped } = readTotals(text);
@@ -191,4 +237,10 @@ export async function runFile(file: TestFile, coverage: boolean): Promise<FileRe
 /** Ends the files that run. They have groups of their own, which Ctrl-C does not reach. */
 export function killRunningFiles(): void {
   for (const child of running) signalGroup(child, 'SIGKILL');
+}
+
+/** Lets the shared processes exit. They also do so when the runner dies. */
+export function endSharedProcesses(): void {
+  for (const child of idle.keys()) if (child.connected) child.disconnect();
+  idle.clear();
 }

@@ -221,6 +221,37 @@ testWith(
   assert.is(lastLine, '2 passed, 0 failed, 0 skipped');
 });
 
+test('unit tests share a process, but not their environment, and not after a failure', async () => {
+  const file = (body: string) => `import { appendFileSync } from 'node:fs';
+test('t', () => {
+  appendFileSync('pids', process.pid + ' ');
+  assert.not(process.env.LEFT);
+  process.env.LEFT = '1';
+  ${body}
+});\ntest.run();\n`;
+  const files = {
+    'unit/a.test.ts': file(''),
+    'unit/b.test.ts': file("setTimeout(() => Promise.reject(new Error('late')), 50);"),
+    'unit/c.test.ts': file(''),
+    'unit/d.test.ts': `// own process: a reason\n${file('')}`,
+    'unit/e.test.ts': file('return new Promise(() => {});'),
+    'unit/f.test.ts': file(
+      "process.getBuiltinModule('child_process').spawn('sleep', ['99'], { stdio: 'ignore' }).unref();",
+    ),
+  };
+  const { output, lastLine, directory } = await run(files, '--jobs', '1');
+  const pids = readFileSync(join(directory, 'pids'), 'utf8').trim().split(' ').map(Number);
+  // The last three are the second runs of b, e and f.
+  assert.equal(
+    pids.map((pid) => pids.indexOf(pid)),
+    [0, 0, 2, 3, 2, 5, 6, 7, 8],
+  );
+  assert.match(output, /──── unit\/b.test.ts: exit code 1 .*Error: late/s);
+  assert.match(output, /──── unit\/e.test.ts: exit code 1 /);
+  assert.not.match(output, 'flaky');
+  assert.is(lastLine, '5 passed, 3 failed, 0 skipped');
+});
+
 test('files with long limits run first', async () => {
   const files = { 'a.test.ts': good, 'b.test.ts': `// time limit: 300 s\n${good}` };
   const { output } = await run(files, '--jobs', '1');

@@ -10,6 +10,9 @@ import { isSoak } from '../soak.ts';
 const realTimeFolders =
   /^(?:integration|lab|fuzz|samples|bench|runner|unit\/(?:api|tools|transport))\//;
 
+/** The folders whose files without real time share processes. */
+const sharingFolders = /^(?:unit|sim)\//;
+
 /** How many times as long a file may take in the background. */
 const backgroundSlowdown = 4;
 
@@ -23,6 +26,8 @@ export interface TestFile {
   readonly hasRealTime: boolean;
   /** The file computes for long, and uses the time that the files with real time leave. */
   readonly isInBackground: boolean;
+  /** The file may run in a process in which others have run (shared-main.mjs). */
+  readonly sharesProcess: boolean;
   /** The file fills the machine, so it runs while no other does. */
   readonly isAlone: boolean;
   /** The file downloads packages, which it could not do in a network namespace. */
@@ -58,6 +63,10 @@ function describe(name: string, choice: Choice): TestFile {
     limitSeconds: limitSeconds * (isInBackground ? backgroundSlowdown : 1),
     hasRealTime,
     isInBackground,
+    sharesProcess:
+      !hasRealTime &&
+      sharingFolders.test(name) &&
+      !/^\/\/ (?:own process|runs alone)\b/m.test(text),
     isAlone: /^\/\/ runs alone\b/m.test(text),
     needsRegistry: /^\/\/ needs the registry\b/m.test(text),
     isLong,

@@ -3,6 +3,8 @@
  * replays it. Also tests when a batch must contain all rare events.
  */
 
+// own process: it changes how its process starts workers
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runBatch, type SeedRuns, WorkerLost } from './batch.ts';

@@ -51,6 +51,8 @@ import { ZooKeeperWork } from './workloads/zookeeper-work.ts';
 const clientHostFirst = 58;
 
 const realKeySizes = { ...usualSizes };
+// The next test file in this process must not get the sizes of the last world.
+process.on('beforeExit', () => Object.assign(usualSizes, realKeySizes));
 
 /** Log lines of a server that count as rare events. */
 const markOfEvent: ReadonlyMap<string, Mark> = new Map([

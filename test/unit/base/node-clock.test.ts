@@ -2,6 +2,8 @@
  * The clock of a process: delays longer than Node's timers know.
  */
 
+// own process: it replaces the global timers
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { backgroundClock, nodeClock } from '../../../src/base/node-clock.ts';

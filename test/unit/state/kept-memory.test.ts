@@ -2,6 +2,8 @@
  * Small results do not keep the large strings and buffers that they come from.
  */
 
+// own process: it measures the memory
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.ts';

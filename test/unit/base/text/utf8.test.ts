@@ -2,6 +2,8 @@
  * UTF-8: lengths, positions, strict decoding, and the memory of decoded text.
  */
 
+// own process: it measures the memory
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decodeUtf8, encodeUtf8, utf8Bytes, utf8Length } from '../../../../src/base/text/utf8.ts';

@@ -2,6 +2,8 @@
  * The stream of a client, over real sockets: order, its queue, and its end.
  */
 
+// own process: it measures the memory
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createClientDialer } from '../../../../src/client/connection/client-dialer.ts';

@@ -3,6 +3,8 @@
  * applied. The core is a puppet that remembers what it was asked.
  */
 
+// own process: it measures the memory
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.ts';
