@@ -62,7 +62,8 @@ export class LoadedCluster {
     } catch (error) {
       if (this.#scene.isEnding) throw error;
       const { contender, cluster } = this;
-      this.failure = `${contender.name}, ${cluster.servers.length} servers: ${(error as Error).message}`;
+      const subject = `${contender.name}, ${cluster.servers.length} servers`;
+      this.failure = `${subject}: ${(error as Error).message}`;
       this.#scene.reporter.fail(this.failure, '');
       await this[Symbol.asyncDispose]();
     }

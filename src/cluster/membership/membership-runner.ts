@@ -83,7 +83,7 @@ export interface MembershipDeps
   readonly tombstones: () => readonly { readonly name: string; readonly removedAtIndex: Index }[];
   /** The disk space that a new server needs for this server's state, bytes. */
   readonly joinBytes: () => number;
-  /** Has a member move its clients away. Calls `done` also if the member does not answer. */
+  /** Has a member move its programs away. Calls `done` also if the member does not answer. */
   readonly vacate: (member: MemberId, done: () => void) => void;
 }
 
@@ -575,14 +575,14 @@ export class MembershipRunner implements MembershipChanges {
   #removalStep(input: PlannerInput, request: RemovalRequest): RequestStep {
     const step = acceptRemoval(input, request);
     if (step.kind !== 'accepted' || request.member === this.#self) return step;
-    if (request.clients === undefined) {
-      request.clients = 'moving';
+    if (request.programs === undefined) {
+      request.programs = 'moving';
       this.#deps.vacate(request.member, () => {
-        request.clients = 'moved';
+        request.programs = 'moved';
         this.#planSoon();
       });
     }
-    return request.clients === 'moving' ? { kind: 'wait', rule: 'its clients are moving' } : step;
+    return request.programs === 'moving' ? { kind: 'wait', rule: 'its programs are moving' } : step;
   }
 
   #reject(request: MemberRequest, rule: string): void {
@@ -673,7 +673,7 @@ interface Join extends Waiting<MemberId> {
 interface RemovalRequest extends Waiting<string>, Removal {
   readonly kind: 'removal';
   readonly done: string;
-  clients?: 'moving' | 'moved';
+  programs?: 'moving' | 'moved';
 }
 
 /** A request to remove, drain or undrain a member. */

@@ -96,6 +96,11 @@ export class Hub implements ProgramsApi, AttachmentHub {
     return this.#own?.isOpen === true;
   }
 
+  /** Whether any program is listed at a server. */
+  isUsed(server: PeerId): boolean {
+    return this.#directory.at(server).size > 0;
+  }
+
   attach({ isMove, ...program }: NewProgram, link: ProgramLink): Attachment | ErrorInfo {
     const { peers, roster } = this.#deps;
     const isOwn = program.kind === 'server';

@@ -478,7 +478,10 @@ export class ClusterNode {
       snapshotBytes: (id) => replica.snapshots.orders.snapshotBytes(id),
       tombstones: () => replica.machine.members.tombstones,
       joinBytes: () => replica.fullMembers.joinBytes,
-      vacate: (id, done) => this.#control.askMember(id, vacateRequest, new Uint8Array(), done),
+      vacate: (id, done) => {
+        if (!this.programs.isUsed(this.#peers.peerOf(id) ?? '')) return done();
+        this.#control.askMember(id, vacateRequest, new Uint8Array(), done);
+      },
     });
   }
 
