@@ -124,7 +124,8 @@ export interface ConnectOptions {
   /** Connects with certificates instead of the secret. @default none */
   readonly tls?: TlsOptions | undefined;
   /** Called for each new and each lost connection, for logs and health checks. Calls, watches and
-   * locks go on by themselves. A move to a better server is only `connected`. @default none */
+   * locks go on by themselves. A move to a better server is only `connected`. Messages have a
+   * connection of their own, whose losses `onGap` reports. @default none */
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
   /** Gets the error if the cluster keeps refusing something that the client repeats without a time
    * limit, such as `consume` while the quota is full, and of messages that no caller awaits. Each

@@ -32,7 +32,7 @@ export const etcdErrors = {
   memberNotFound: etcd(notFound, 'member not found'),
   tooManyKeys: etcd(
     resourceExhausted,
-    'quorate: in a transaction, or unless sorted by key, a range has up to 100,000 keys, 64 MiB',
+    'quorate: in a transaction, or unless sorted by key, all ranges have up to 100,000 keys, 64 MiB',
   ),
   rangesLost: {
     code: statusCode.dataLoss,

@@ -28,7 +28,7 @@ export interface TopClient extends v1.TopResponse_Client {}
  * whole name.
  */
 export interface TopPrefix {
-  readonly space: 'keys' | 'znodes' | 'streams';
+  readonly space: 'keys' | 'znodes' | 'streams' | 'topics';
   readonly prefix: Uint8Array;
 }
 

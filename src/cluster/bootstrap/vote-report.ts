@@ -90,8 +90,10 @@ export class VoteReport {
     const fields = { voters: voters.length, faultTolerance, toAddServer: `PEERS=${peers}` };
     const failures = faultTolerance === 1 ? '1 failure' : `${faultTolerance} failures`;
     const own = members.find(({ memberId }) => memberId === self.memberId);
-    const isReplica = own?.role === 'replica';
-    const why = isReplica ? 'is a read replica' : own?.drained ? 'is drained' : 'does not vote yet';
+    // A server that was removed logs that by itself.
+    if (own === undefined) return;
+    const isReplica = own.role === 'replica';
+    const why = isReplica ? 'is a read replica' : own.drained ? 'is drained' : 'does not vote yet';
     const vote = votes ? 'this server votes' : `this server ${why}`;
     this.#deps.log.info(fields, `${vote}; the cluster now tolerates ${failures}`);
     this.#checkAt = votes || isReplica ? Number.POSITIVE_INFINITY : 0;

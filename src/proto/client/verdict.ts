@@ -30,7 +30,10 @@ const startIt = 'start it, or check its log and the network';
 
 /** For each trouble: what is said after the member's name, and what to do. */
 const troubleTexts: Readonly<Record<Trouble, readonly [string, string]>> = {
-  stopped: ['is stopped', 'start it again, or run "quorate members remove NAME"'],
+  stopped: [
+    'is stopped',
+    'start it again, or keep three others and run "quorate members remove NAME"',
+  ],
   dead: ['does not answer', `${startIt}. If it is lost, start a new server with its name`],
   full: ['has a full disk', 'free space there, or delete data in the cluster'],
   unknown: ['has not been heard from', startIt],

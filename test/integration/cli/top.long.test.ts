@@ -89,6 +89,9 @@ test('the drill: an operator finds and stops a client that floods a prefix at an
       assert.equal(hers.map(({ isClosed }) => isClosed).sort(), [false, true]);
       assert.not.ok(hers.some((one) => one.address === address));
 
+      await times(100, () => ann.broadcast('news').catch(() => {}));
+      assert.ok(namesOf((await operator.top({ limit: 50 })).busiest).includes('topics news'));
+
       await quorate(operator, 'user limit ann --requests-per-second 20');
       const limited = flood().catch((error) => error.code);
       await eventually('errors of ann', async () => {

@@ -176,6 +176,14 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     }
     const { authorizer } = this.#backend;
     const error = authorizer.decide(this.principal, 'Send', this.#denial(toWrite, topic));
+    this.#call.client.meter?.count({
+      sender: this.principal,
+      operation: 'Send',
+      millis: 0,
+      bytes: data.length,
+      hasFailed: error !== null,
+      target: () => named('topics', topic),
+    });
     if (error === null) program.send({ kind, id, topic, data }, name);
     else this.#send({ $case: 'done', value: { id, error } });
   }
