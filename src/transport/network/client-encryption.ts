@@ -30,6 +30,9 @@ export const clientProtocol = 'quorate/1';
 /** The TLS identity of the publicly known key that clients without a secret use. The identity of
  * any other key is that key's id in the secret. */
 const openName = 'open';
+
+/** The results of `derive`, which takes a tenth of the time of a handshake. */
+const derived = new WeakMap<Uint8Array, Uint8Array>();
 const openKey = derive(new Uint8Array(0));
 
 /** The pre-shared key that a client offers in its TLS handshake. The identity is sent
@@ -62,5 +65,7 @@ export function readIdentity(
 /** Derives the pre-shared key for TLS from a key of the secret. That key is not used directly,
  * because libp2p connections use it already. */
 function derive(key: Uint8Array): Uint8Array {
-  return new Uint8Array(hkdfSync('sha256', key, '', 'quorate client connection', 32));
+  const compute = () =>
+    new Uint8Array(hkdfSync('sha256', key, '', 'quorate client connection', 32));
+  return derived.getOrInsertComputed(key, compute);
 }

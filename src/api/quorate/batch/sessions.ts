@@ -7,6 +7,7 @@
  * is on. A write that this server knows to be forbidden does not reach the log.
  */
 
+import { Departures } from '../../../base/departures.ts';
 import type { ErrorInfo } from '../../../base/errors.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
@@ -49,6 +50,7 @@ const opened = new WeakMap<Principal, number>();
 export function sessionMethods(backend: Backend) {
   const execute = (command: Command, answer: WriteAnswer) =>
     backend.replica.execute(encodeCommand(command), (outcome) => answer(withoutRejection(outcome)));
+  const departures = new Departures(backend.clock);
   return {
     openSession: {
       rule: () => [],
@@ -68,7 +70,7 @@ export function sessionMethods(backend: Backend) {
       handle: ({ session }, call) => {
         if (!owns(backend, principalOf(call), session)) throw failure(foreignSession);
         const answer = orFail(call, () => call.reply({}));
-        execute({ op: 'closeSession', session }, answer);
+        departures.run(() => execute({ op: 'closeSession', session }, answer));
       },
     },
   } satisfies Partial<Methods>;
