@@ -48,6 +48,7 @@ import {
   tickLeader,
 } from './replication/leader.ts';
 import { onFetched, onSnapshotFailed, onUnreachable } from './replication/replication.ts';
+import { onOverdue } from './replication/thrifty.ts';
 import { CoreState, type RaftInit } from './state.ts';
 import { type CoreStatus, statusOf } from './status.ts';
 import {
@@ -169,6 +170,9 @@ export class RaftCore {
         return this.#message(input.message);
       case 'propose':
         return onPropose(state, input);
+      case 'overdue':
+        if (leading !== null) onOverdue(state, leading, input.index);
+        return;
       case 'read':
         return onRead(state, input.ref);
       case 'change':

@@ -33,6 +33,8 @@ export type Input =
       readonly proposals: readonly Proposal[];
       readonly isThrifty?: boolean;
     }
+  /** The commit of the entry at `index` takes much longer than usual. */
+  | { readonly type: 'overdue'; readonly index: Index }
   /** Requests a read index. One `ref` may cover many reads. */
   | { readonly type: 'read'; readonly ref: number }
   /** Requests a membership change, planned from the configuration at index `expected`. */

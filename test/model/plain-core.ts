@@ -72,13 +72,14 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
     // Without effect: the model has no pauses, which only delay elections.
     ...['pauseTicks', 'busyTick'],
     // Always false, as is `isDeferred`. It only delays messages, as the model's network does.
-    'isThrifty',
+    ...['isThrifty', 'credit', 'isOverdue'],
   ],
   Progress: [
     ...['id', 'match', 'next', 'state', 'pendingSnapshot', 'sequence', 'floor', 'probeSent'],
     ...['lastContactTick', 'ackedRound', 'sentCommit', 'sentTick', 'lossCheckSequence'],
     ...['lossCheckTick', 'forgottenSequence', '_window', '_lastIndexes', '_bytes', '_head'],
     ...['_count', '_bytesTotal', '_allowed', 'hasListeners', 'isDeferred'],
+    ...['deferredIndex', 'lostRaces'],
   ],
 };
 

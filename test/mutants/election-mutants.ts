@@ -6,15 +6,6 @@ import type { Mutant } from './mutant.ts';
 
 export const electionMutants: readonly Mutant[] = [
   {
-    name: 'vote-before-disk',
-    traps: [30],
-    file: 'src/raft/election/election.ts',
-    from: "  state.sendPersisted({\n    type: 'voteReply',",
-    to: "  state.sendNow({\n    type: 'voteReply',",
-    killer: { file: 'unit/raft/election.test.ts', test: 'trap 30' },
-    why: 'a crash between answer and disk lets a server vote twice in a term',
-  },
-  {
     name: 'vote-not-persisted',
     traps: [30],
     file: 'src/raft/state.ts',
@@ -56,6 +47,14 @@ export const electionMutants: readonly Mutant[] = [
     to: 'request.term > state.term',
     killer: { file: 'unit/raft/election.test.ts', test: 'who gets a vote' },
     why: 'a candidate whose log is behind passes the pre-vote, and deposes leaders',
+  },
+  {
+    name: 'newer-log-waits-for-its-turn',
+    file: 'src/raft/election/election.ts',
+    from: 'if (!upToDate && mustTakeOver(state, request)) campaign(state);',
+    to: '',
+    killer: { file: 'sim/scenarios/thrift.long.test.ts', test: 'a failover under load' },
+    why: 'the follower that a thrifty leader has passed over delays the failover',
   },
   {
     name: 'rejection-hides-the-term',

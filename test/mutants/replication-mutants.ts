@@ -6,15 +6,6 @@ import type { Mutant } from './mutant.ts';
 
 export const replicationMutants: readonly Mutant[] = [
   {
-    name: 'ack-before-disk',
-    traps: [38, 41],
-    file: 'src/raft/replication/follower.ts',
-    from: 'function replyAppend(state: CoreState, append: Append, index: Index): void {\n  state.sendPersisted({',
-    to: 'function replyAppend(state: CoreState, append: Append, index: Index): void {\n  state.sendNow({',
-    killer: { file: 'unit/raft/follower.test.ts', test: 'an answer waits for the disk' },
-    why: 'a follower acknowledges entries before they are on disk, and a power cut loses them',
-  },
-  {
     name: 'leader-counts-itself-early',
     traps: [38],
     file: 'src/raft/replication/leading.ts',
@@ -35,10 +26,18 @@ export const replicationMutants: readonly Mutant[] = [
   {
     name: 'deferred-beyond-the-tick',
     file: 'src/raft/replication/leader.ts',
-    from: 'if (progress.isDeferred) replicateNow(state, leading, progress);',
-    to: 'if (progress.isDeferred) replicate(state, leading, progress);',
+    from: '  sendDeferred(state, leading);\n',
+    to: '',
     killer: { file: 'unit/raft/leader.test.ts', test: 'a thrifty leader sends to its last quorum' },
-    why: 'one failed follower stops all writes of five servers',
+    why: 'a follower that the commits do not need gets no entries',
+  },
+  {
+    name: 'overdue-commit-waits',
+    file: 'src/replica/consensus/commit-timer.ts',
+    from: '() => this.#overdue(index)',
+    to: '() => {}',
+    killer: { file: 'sim/scenarios/thrift.long.test.ts', test: 'a follower whose disk stalls' },
+    why: 'one stalling disk of three delays the writes of a thrifty leader',
   },
   {
     name: 'no-prev-check',

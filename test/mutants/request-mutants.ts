@@ -61,7 +61,7 @@ export const requestMutants: readonly Mutant[] = [
   {
     name: 'any-follower-confirms-its-read',
     file: 'src/raft/reads/reads.ts',
-    from: ' && isQuorumWith(state, message.from)',
+    from: ' && isQuorum(state.log.configuration, isParty)',
     to: '',
     killer: { file: 'unit/raft/leader.test.ts', test: 'a voter of four' },
     why: 'a deposed leader and one follower confirm a read without a majority',

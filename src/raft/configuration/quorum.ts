@@ -58,6 +58,11 @@ export function quorumIndex(configuration: Configuration, source: IndexSource): 
   return Math.min(incoming, halfIndex(configuration.votersOutgoing, source));
 }
 
+/** Whether the members for which `counts` is true are a quorum. */
+export function isQuorum(configuration: Configuration, counts: (id: MemberId) => boolean): boolean {
+  return quorumIndex(configuration, { indexOf: (id) => Number(counts(id)) }) === 1;
+}
+
 function halfVote(voters: readonly MemberId[], votes: ReadonlyMap<MemberId, boolean>): VoteResult {
   let granted = 0;
   let rejected = 0;

@@ -8,7 +8,7 @@
  * Source: Raft thesis 3.4, 4.2.3, 9.6; rejections always carry the higher term.
  */
 
-import { voteResult } from '../configuration/quorum.ts';
+import { isQuorum, voteResult } from '../configuration/quorum.ts';
 import type { TimeoutNow, VoteReply, VoteRequest } from '../messages.ts';
 import { rejectFollowerReads } from '../reads/reads.ts';
 import type { CoreState } from '../state.ts';
@@ -115,6 +115,7 @@ export function onVoteRequest(state: CoreState, request: VoteRequest): void {
     // A silent leader is not enough for a pre-vote. A candidate with an old log or term could not
     // win, and would only raise the term.
     reply(state, request, request.term > state.term && upToDate && !isAhead(state, request));
+    if (!upToDate && mustTakeOver(state, request)) campaign(state);
     return;
   }
   if (request.term > state.term) {
@@ -127,6 +128,14 @@ export function onVoteRequest(state: CoreState, request: VoteRequest): void {
     state.restartTimer();
   }
   reply(state, request, free && upToDate);
+}
+
+/** True if this follower should campaign at once, after it has rejected a pre-vote for an older
+ * log, as a thrifty leader leaves behind. Both servers miss their leader, and the two are a quorum.
+ * So no third voter can win, and waiting for the election timer would only delay the failover. */
+function mustTakeOver(state: CoreState, { from, term }: VoteRequest): boolean {
+  if (state.leader === noMember || term <= state.term || !state.isPromotable) return false;
+  return isQuorum(state.log.configuration, (id) => id === state.self || id === from);
 }
 
 /** Leader stickiness: true if a vote request must be rejected because this server leads, or has

@@ -24,8 +24,9 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
   if (index <= state.commit || log.termAt(index) !== state.term) return;
   leading.uncommittedBytes -= log.bytesBetween(state.commit + 1, index);
   const first = !leading.ownTermCommitted;
+  const before = state.commit;
   state.commitTo(index);
-  deferSpareFollowers(state, leading);
+  deferSpareFollowers(state, leading, before);
   if (first) startRound(state, leading);
   for (const progress of leading.followers.values()) notifyListeners(state, leading, progress);
   completeConfigurationChange(state, leading);

@@ -51,6 +51,10 @@ export class Leading {
    * `propose` input.
    */
   isThrifty = false;
+  /** While this is negative, all followers get new entries at once (thrifty.ts). */
+  credit = 0;
+  /** True from an `overdue` input until the next commit. */
+  isOverdue = false;
   /** Bytes of uncommitted entries in the log. */
   uncommittedBytes = 0;
   /** The tick of the last heartbeats, and the extra ticks until the next ones that were announced

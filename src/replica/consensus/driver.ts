@@ -26,6 +26,7 @@ import {
 } from '../../raft/types.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
 import type { Peers } from '../links/peers.ts';
+import { CommitTimer } from './commit-timer.ts';
 
 /**
  * The most outgoing messages that wait for a disk write. A full disk can block writes for hours
@@ -83,14 +84,16 @@ export interface DriverDeps {
 export class Driver {
   /** The newest term that is on disk. */
   durableTerm: Term;
-  /** Whether proposals wait until the entries before them are committed, or for the next tick, and
-   * first go only to a quorum. More proposals then share a message and a write to the disk
-   * (docs/adr/0006). */
-  isThrifty = false;
+  /** Whether proposals wait until the entries before them are committed, or for the next tick. More
+   * proposals then share a message and a write to the disk (docs/adr/0006). */
+  holdsProposals = false;
   /** Whether a majority of the voters is so near that waiting for a commit costs little. */
   isNear = false;
   readonly #deps: DriverDeps;
   readonly #tickMillis: number;
+  readonly #commits: CommitTimer;
+  /** Whether the last proposals first went only to a quorum. */
+  #isThrifty = false;
   #inputs: Input[] = [];
   #messages: Message[] = [];
   #proposals: Proposal[] = [];
@@ -116,6 +119,8 @@ export class Driver {
     this.#tickMillis = tickMillis;
     this.#deps = deps;
     this.durableTerm = deps.core.term;
+    const overdue = (index: Index): void => this.input({ type: 'overdue', index });
+    this.#commits = new CommitTimer(tickMillis, deps.clock, overdue);
   }
 
   /** How many messages wait for the disk. */
@@ -136,6 +141,7 @@ export class Driver {
   /** Stops taking input and carrying out effects. The store stays open: its owner closes it. */
   stop(): void {
     this.#stopped = true;
+    this.#commits.stop();
     this.#tickTimer?.cancel();
   }
 
@@ -177,6 +183,7 @@ export class Driver {
         this.#guarded(() => this.#deps.events.ticked());
         this.#turn();
         this.#propose();
+        this.#timeCommit();
         if (this.#ticksToSleep() > 1) this.#planTick(this.#deps.clock.monotonicMillis());
       });
       this.#scheduleTick();
@@ -252,14 +259,23 @@ export class Driver {
       this.#inputs = [];
       for (const input of inputs) this.#step(input);
     }
-    if (!(this.isThrifty && this.#deps.core.isCommitting)) this.#propose();
+    if (!(this.holdsProposals && this.#deps.core.isCommitting)) this.#propose();
+    this.#timeCommit();
+  }
+
+  #timeCommit(): void {
+    const { core } = this.#deps;
+    if (core.isCommitting && !this.#stopped) this.#commits.awaits(core.lastIndex, this.#isThrifty);
+    else this.#commits.stop();
   }
 
   #propose(): void {
     const proposals = this.#proposals;
     if (proposals.length === 0) return;
     this.#proposals = [];
-    this.#step({ type: 'propose', proposals, isThrifty: this.isThrifty });
+    const hasChoice = this.#deps.core.configuration.voters.length > 2;
+    this.#isThrifty = this.holdsProposals || (hasChoice && this.#commits.isQuick);
+    this.#step({ type: 'propose', proposals, isThrifty: this.#isThrifty });
   }
 
   #reportListeners(): void {
@@ -301,6 +317,7 @@ export class Driver {
       case 'send':
         return this.#send(effect.message, effect.after === 'now' ? 0 : this.#issued);
       case 'apply':
+        this.#commits.committed(effect.upTo);
         return events.applyUpTo(effect.upTo);
       case 'fetch':
         return this.#fetch(effect);
@@ -327,12 +344,14 @@ export class Driver {
     const { truncateFrom, hardState, entries, lastIndex, lastTerm } = effect;
     this.#issued += 1;
     const number = this.#issued;
+    const sinceMillis = this.#deps.clock.monotonicMillis();
     const written = this.#deps.tracer?.writing(lastIndex, entries.length);
     this.#deps.store.append({ truncateFrom, hardState, entries }, () => {
       if (this.#stopped) return;
       assert(number === this.#durable + 1, 'persists end in the order in which they began');
       this.#durable = number;
       written?.();
+      this.#commits.written(sinceMillis);
       this.durableTerm = hardState?.term ?? this.durableTerm;
       this.#release();
       this.input({ type: 'persisted', index: lastIndex, term: lastTerm });

@@ -24,7 +24,7 @@ const otherVotersMin = 3;
 const checkMillis = 250;
 
 export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
-  readonly driver: Pick<Driver, 'input' | 'isNear' | 'isThrifty'>;
+  readonly driver: Pick<Driver, 'input' | 'isNear' | 'holdsProposals'>;
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
 }
 
@@ -101,6 +101,6 @@ export class RoundTripTracker {
     const { majorityMillis } = this.links();
     if (majorityMillis !== null && majorityMillis <= nearMillisMax) this.#nearAt = now;
     driver.isNear = now - this.#nearAt < nearMemoryMillis;
-    driver.isThrifty = driver.isNear && this.#voters.length >= otherVotersMin;
+    driver.holdsProposals = driver.isNear && this.#voters.length >= otherVotersMin;
   }
 }

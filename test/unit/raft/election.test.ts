@@ -395,4 +395,22 @@ test('a server that has just started lets a voter with a longer log go first', (
   assert.is(roleAfter(following, { 2: true }), 'candidate', 'a failover is not delayed');
 });
 
+// [what, members, whether the link to the leader broke, the request, whether the voter campaigns]
+for (const [what, members, isLost, part, campaigns] of [
+  ['an older log', 3, true, {}, true],
+  ['an equal log', 3, true, { lastIndex: 5 }, false],
+  ['an older log, beside a leader', 3, false, {}, false],
+  ['an older log, from before this term', 3, true, { term: 4 }, false],
+  ['an older log, among five voters', 5, true, {}, false],
+] as const) {
+  test(`a pre-vote with ${what}: the voter ${campaigns ? 'takes over' : 'waits'}`, () => {
+    const core = loneCore({ members, terms: [4, 4] });
+    const beat = { from: 3, to: 1, term: 4, commit: 0, round: 0, isIdle: false };
+    report(core, { type: 'heartbeat', ...beat });
+    if (isLost) core.step({ type: 'unreachable', peer: 3 });
+    report(core, request({ preVote: true, lastIndex: 4, ...part }));
+    assert.is(core.status().role, campaigns ? 'preCandidate' : 'follower');
+  });
+}
+
 test.run();

@@ -433,4 +433,54 @@ test('a thrifty leader defers no follower whose clients wait, and no next leader
   assert.equal(receivers(propose(thriftyLeader().core, 1)), [2, 3, 4, 5]);
 });
 
+/** A thrifty leader of three, whose last entry was committed with follower 2. */
+function thriftyOfThree() {
+  const core = leader({ options: { heartbeatTicks: 3 } });
+  const proposeAt = (from?: number): number[] => {
+    const proposals = [{ ref: 1, timeMillis: 5, data: new Uint8Array(1), from }];
+    return receivers(persistAll(core, core.step({ type: 'propose', proposals, isThrifty: true })));
+  };
+  const stores = (id: number) => report(core, ok(id, core.lastIndex, 2));
+  const overdue = () => receivers(core.step({ type: 'overdue', index: core.lastIndex }));
+  const tick = () => receivers(core.step({ type: 'tick' }));
+  assert.equal(proposeAt(), [2, 3]);
+  for (const id of [2, 3]) stores(id);
+  return { proposeAt, stores, overdue, tick };
+}
+
+test('an overdue commit asks the other follower, and a rescue ends thrift for a while', () => {
+  const { proposeAt, stores, overdue } = thriftyOfThree();
+  assert.equal([proposeAt(), overdue()], [[2], [3]]);
+  for (const id of [2, 3]) stores(id);
+  assert.equal([overdue(), proposeAt(), overdue()], [[], [2], [3]], 'that was no rescue');
+  stores(3);
+  let races = 0;
+  for (; proposeAt().length === 2; races++) for (const id of [3, 2]) stores(id);
+  assert.is(races, 799);
+});
+
+test('a follower stays deferred while the leader is busy, but not beyond a heartbeat', () => {
+  const { proposeAt, stores, tick } = thriftyOfThree();
+  const rounds = Array.from({ length: 6 }, () => {
+    const first = proposeAt();
+    for (const id of first) stores(id);
+    for (const id of proposeAt()) stores(id);
+    return `${first} then ${tick()}`;
+  });
+  assert.equal(rounds.slice(3).sort(), ['2 then 3', '2 then 3', '2,3 then 3']);
+  const calm = thriftyOfThree();
+  assert.equal([calm.tick(), calm.proposeAt()], [[], [2, 3]]);
+});
+
+test('a follower that forwards a write takes the place of the other, unless it is slower', () => {
+  assert.equal(thriftyOfThree().proposeAt(3), [3]);
+  const { proposeAt, stores, tick } = thriftyOfThree();
+  for (let race = 0; race < 7; race++) {
+    tick();
+    proposeAt();
+    for (const id of [2, 3]) stores(id);
+  }
+  assert.equal(proposeAt(3), [2, 3]);
+});
+
 test.run();

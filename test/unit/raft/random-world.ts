@@ -227,6 +227,7 @@ export class RandomWorld implements Watcher {
       return { ref, timeMillis: this.now, data };
     });
     server.step({ type: 'propose', proposals, isThrifty: this.#ref % 64 < 48 });
+    if (this.#ref % 7 === 0) server.step({ type: 'overdue', index: server.status.lastIndex });
   }
 
   #change(server: FakeServer, ref: number): void {

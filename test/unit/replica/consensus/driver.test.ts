@@ -31,6 +31,7 @@ class Stage {
   constructor() {
     const core = Object.assign(this.core, {
       term: 1,
+      configuration: { voters: [1, 2, 3] },
       start: () => [],
       step: (input: Input) => {
         this.inputs.push(input);
@@ -172,7 +173,7 @@ for (const [until, release] of [
     stage.driver.start();
     stage.core.isCommitting = true;
     for (const waits of [false, true, true]) {
-      stage.driver.isThrifty = waits;
+      stage.driver.holdsProposals = waits;
       stage.driver.propose({ ref: 1, timeMillis: 0, data: new Uint8Array(0) });
       stage.clock.settle();
     }

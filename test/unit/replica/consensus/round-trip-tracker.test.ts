@@ -66,7 +66,10 @@ for (const [what, configuration, measured, waits] of [
   ],
 ] as const) {
   test(`${waits ? 'the' : 'no'} proposals wait for a commit with ${what}`, () => {
-    const [clock, driver] = [new FakeClock(), { input: () => {}, isNear: false, isThrifty: false }];
+    const [clock, driver] = [
+      new FakeClock(),
+      { input: () => {}, isNear: false, holdsProposals: false },
+    ];
     const transport = { self: 'p1', isLinked: () => true, roundTripMillis: () => 0 };
     const tracker = new RoundTripTracker(10, { transport, clock, driver });
     tracker.configured(configuration);
@@ -75,7 +78,7 @@ for (const [what, configuration, measured, waits] of [
       transport.roundTripMillis = () => millis;
       tracker.ticked();
     }
-    assert.is(driver.isThrifty, waits);
+    assert.is(driver.holdsProposals, waits);
   });
 }
 
