@@ -84,8 +84,6 @@ test('it follows the member that it removed', () =>
     cluster.pass(8000);
     const former = cluster.leader;
     abandon(cluster, (replica) => {
-      // Over a silent link, the leader would wait for the standby to move its clients.
-      cluster.world.network.breakBetween(former.number, standby.number);
       replica.operate({ type: 'removeMember', name: standby.name, force: true }, () => {});
     });
     returnUnder(cluster, former, standby);
