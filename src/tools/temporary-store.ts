@@ -49,9 +49,11 @@ export async function withStoreIn<T>(
   const store = await openStore(directory.path).catch(failure(parent, 'store'));
   const close = () => new Promise<void>((closed) => store.close(closed));
   const closedFile = () => close().then(() => currentFile(directory.path) as string);
-  return await withDamageCheck(store, (it) => use(Object.assign(it, { closedFile }))).finally(
-    close,
-  );
+  try {
+    return await withDamageCheck(store, (it) => use(Object.assign(it, { closedFile })));
+  } finally {
+    await close();
+  }
 }
 
 /** Creates a directory in `parent`, which is removed at the end of a `using` block.

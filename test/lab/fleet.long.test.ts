@@ -173,7 +173,9 @@ async function flood(fleet: Fleet): Promise<void> {
   );
   const received = await Promise.all(fleet.all.map((one) => one.call('flooded', null)));
   console.log('\nthe flood:', JSON.stringify({ counts, received }));
-  assert.equal((await fleet.settled()).terms, terms, 'the flood has caused an election');
+  const after = await fleet.settled();
+  const last = JSON.stringify((await after.leader.call('history', null)).at(-1));
+  assert.equal(after.terms, terms, `the flood has caused an election; the last change: ${last}`);
   assert.equal(failuresSince(fleet, began), []);
   const moved = handovers(fleet.all, 'rooms').filter(([before]) => before.to > began);
   assert.equal(moved, [], 'the flood has moved shards');

@@ -26,6 +26,9 @@ const sampleMillis = 1000;
  * not move the leadership. */
 const roundTripSamples = 30;
 
+/** A leader whose event loop is this late cannot measure its distance, milliseconds. */
+const starvedMillis = 64;
+
 /** A measured time is published again only when it has changed by both this share and this many
  * milliseconds. */
 const changeMin = { share: 0.2, millis: 4 } as const;
@@ -139,7 +142,9 @@ export class SelfReport {
     // would be busy too. A follower subtracts nothing, so that it never looks nearer than it is
     // (docs/adr/0010).
     const busyMillis = leads ? this.#deps.loopDelayMillis() : 0;
-    const sample = { measured: millis, distance: Math.max(0, millis - busyMillis) };
+    // Under such a load, queues and the other servers' delays hide the distance, which may be 0.
+    const measured = busyMillis >= starvedMillis ? 0 : millis;
+    const sample = { measured, distance: Math.max(0, measured - busyMillis) };
     const samples = [...this.#roundTrips, sample].slice(-roundTripSamples);
     this.#roundTrips = samples;
     if (samples.length < roundTripSamples) return;

@@ -67,6 +67,8 @@ test('the library logs in without the secret, and with it is only its user', () 
     const ttls = await client.renewLeases(leases);
     assert.equal(ttls.map(Boolean), [false, true], 'it loses only the lease with a key of another');
     await stage.renewPassword('ann');
+    // A write that is sent before the client has seen its connection end would be in doubt.
+    await client.get('a');
     assert.is(await outcome(client.put('a', '2')), 'ok', 'it logs in again, with a new session');
     await stage.change({ kind: 'disable' });
     const later = library(stage, { ...ann, timeoutMillis: 2000 });

@@ -30,6 +30,7 @@ export interface MemberCalls {
   callAll: Call<null, string[]>;
   leave: Call<null, void>;
   status: Call<null, ClusterStatus>;
+  history: Call<null, readonly unknown[]>;
   /** The last event of each member. */
   members: Call<null, Record<string, MemberEvent['type']>>;
   call: Call<{ name: string }, string>;

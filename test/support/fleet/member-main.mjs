@@ -63,6 +63,7 @@ const calls = {
   },
 
   status: () => server.status(),
+  history: () => client.history(),
   members: () => Object.fromEntries(members),
   call: ({ name }) => server.call(name, 'name'),
 

@@ -218,8 +218,8 @@ test('a passing delay or a busy process is no distance', () => {
   const stage = new Stage();
   stage.reach(30, 50);
   assert.equal([stage.reach(14, 900), stage.reach(30, 50)], [[50], [50]]);
-  stage.loopDelayMillis = 100;
-  assert.equal(stage.reach(40, 150), [50]);
+  stage.loopDelayMillis = 60;
+  assert.equal(stage.reach(40, 110), [50]);
   assert.equal(stage.reach(40, 20), [20, 0]);
   stage.membership.isLeading = false;
   assert.equal(stage.reach(40, 60), [0, 60], 'a busy follower must not look near');
@@ -266,6 +266,13 @@ const recordings = [
     isLeading: true,
     trips: [15, 15, 15, 41, 41, 24, 41, 24, 21, 19, 21, 27, 52, 49, 39],
     delays: [59, 63, 52, 55, 54, 63, 54, 65, 151, 60, 53, 70, 63, 61, 71],
+    expected: { min: 0, max: 0 },
+  },
+  {
+    who: 'a near leader in a flood of messages',
+    isLeading: true,
+    trips: [433, 364, 364, 480, 688, 481, 440, 440, 376, 425, 378, 330, 388, 242, 310],
+    delays: [245, 140, 332, 414, 439, 97, 118, 265, 187, 287, 262, 217, 194, 81, 194],
     expected: { min: 0, max: 0 },
   },
 ];
