@@ -1,6 +1,6 @@
 /**
  * `make bench-features`: the time of each feature that users call, small and large, beside the peer
- * that can do the same. In each round, each system gets a new cluster of three, and all take turns.
+ * that can do the same. In each round, each system gets new clusters of three, and all take turns.
  * Plain writes, reads, ranges and watchers are in compare.ts. Exit code 1: something has failed.
  *
  * Settings, from the environment: ONLY=import,zk-multi,… (a wrong name lists them all);
@@ -46,8 +46,11 @@ await play(rounds * 1_800_000, async (scene) => {
   const about = introduce(chosen, scene.reporter);
   for (let round = 0; round < rounds; round++) {
     scene.reporter.step(`Round ${round + 1} of ${rounds}`);
-    const isNeeded = ({ system }: Contender) => features.some((one) => timingOf(one, system));
-    await measure(scene, inTurn(installedOf(chosen), round).filter(isNeeded));
+    // The large data gets clusters of its own: with streams or znodes, `etcdctl` gets no backup.
+    for (const some of Map.groupBy(features, ({ name }) => name.startsWith('100 MB')).values()) {
+      const isNeeded = ({ system }: Contender) => some.some((one) => timingOf(one, system));
+      await measure(scene, inTurn(installedOf(chosen), round).filter(isNeeded), some);
+    }
   }
   const method = `Rounds: ${rounds}. Three servers. With a ratio above 1, Quorate is slower.`;
   const report = [about.join('\n'), method, table(), ...failures].join('\n\n');
@@ -64,7 +67,7 @@ function timesOf({ id }: Feature, system: System): readonly number[] {
   return results.get(`${system} ${id}`) ?? [];
 }
 
-async function measure(scene: Scene, contenders: readonly Contender[]): Promise<void> {
+async function measure(scene: Scene, contenders: readonly Contender[], some: readonly Feature[]) {
   await using stack = new AsyncDisposableStack();
   scene.atEnd(() => stack.disposeAsync());
   const sites = new Map<Contender, Site>();
@@ -79,7 +82,7 @@ async function measure(scene: Scene, contenders: readonly Contender[]): Promise<
       stack.adopt(site, (one) => one.close()),
     );
   }
-  for (const feature of features) {
+  for (const feature of some) {
     const time = async ([{ system, name }, site]: [Contender, Site]): Promise<void> => {
       const timing = timingOf(feature, system);
       if (timing === undefined) return;
