@@ -15,7 +15,7 @@ import type { Consistency } from '../../proto/client/client-messages.ts';
 import { withPriority } from '../../proto/client/priority.ts';
 import { AbortWatch, abortReason } from '../support/abort.ts';
 import type { Link, LinkUserDeps, Receiver, Reply } from './link.ts';
-import { isFinal, nextStep, timeoutOf } from './routing.ts';
+import { bestReason, isFinal, nextStep, timeoutOf } from './routing.ts';
 import { lastSendMillis } from './window.ts';
 
 /** A request before it has an id. */
@@ -198,7 +198,8 @@ export class Requests {
       else this.#fail(request, QuorateError.from(error));
       return;
     }
-    request.error = error;
+    const leftMillis = request.deadlineMillis - this.#deps.clock.monotonicMillis();
+    request.error = bestReason(request.error, error, leftMillis);
     // STOPPING leaves the request in doubt too: a leader may have proposed the change before it
     // stops.
     request.isInDoubt ||= errorTable[error.code].retry === 'session' || error.code === 'STOPPING';

@@ -111,3 +111,12 @@ export function timeoutOf(deadlineMillis: number, nowMillis: number): number {
   const leftMillis = Math.max(1, Math.ceil(deadlineMillis - nowMillis));
   return leftMillis < 2 ** 32 ? leftMillis : 0;
 }
+
+/** A server that is merely busy may refuse a call with less time left than this, milliseconds. */
+const shortMillis = 250;
+
+/** The error that best explains why a call keeps failing: the newest, unless that only says that
+ * the call's last repeat had too little time. */
+export function bestReason(before: ErrorInfo | undefined, error: ErrorInfo, leftMillis: number) {
+  return error.code === 'OVERLOADED' && leftMillis < shortMillis ? (before ?? error) : error;
+}

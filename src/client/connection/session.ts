@@ -24,7 +24,7 @@ import {
 } from './backlog.ts';
 import type { ClusterMove } from './cluster-binding.ts';
 import type { Link, LinkUserDeps, Receiver, Reply } from './link.ts';
-import { isFinal, nextStepOfCommand, timeoutOf } from './routing.ts';
+import { bestReason, isFinal, nextStepOfCommand, timeoutOf } from './routing.ts';
 
 /**
  * After this many rounds of repeats without progress, the session repeats only its first write.
@@ -265,7 +265,8 @@ export class Session implements CommandOwner {
       else command.fail(QuorateError.from(error));
       return 'skip';
     }
-    this.#error = error;
+    const leftMillis = command.deadlineMillis - this.#clock.monotonicMillis();
+    this.#error = bestReason(this.#error ?? undefined, error, leftMillis);
     this.#roundError ??= error;
     return 'repeat';
   }

@@ -100,6 +100,20 @@ test('a call right after a blocked event loop has its usual time limit', async (
   assert.is(failed.code, 'TIMEOUT');
 });
 
+test('a last repeat that a busy server refuses does not hide why the call failed', async () => {
+  const { clock, cluster, client } = inProcess();
+  await clock.until(client.append('first'));
+  const endsAt = clock.monotonicMillis() + 300;
+  let refusals = 0;
+  cluster.fate = () => {
+    const isLast = clock.monotonicMillis() > endsAt - 250 && ++refusals > 0;
+    return { code: isLast ? 'OVERLOADED' : 'DISK_FAILED', message: isLast ? 'busy' : 'full' };
+  };
+  const { message } = await clock.until(errorOf(client.append('second', { timeoutMillis: 300 })));
+  assert.ok(refusals > 0);
+  assert.match(message, 'full');
+});
+
 test('many calls add one listener to their signal, and it aborts those still open', async () => {
   const { clock, cluster, client } = inProcess();
   const stop = new AbortController();
