@@ -8,6 +8,8 @@
 
 import * as assert from 'uvu/assert';
 import type { MemberEvent } from '../../src/index.ts';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import { machineVersions } from '../../src/state/versions.ts';
 import { testWith } from '../requirements.ts';
 import { sample } from '../soak.ts';
 import { type Entry, JoinedProgram, now } from '../support/fleet/fleet-member.ts';
@@ -135,6 +137,9 @@ test(
     const programs = new Programs(lab);
     try {
       await lab.found(3);
+      // The rise of the version is the last entry that a new cluster writes by itself.
+      const isNewest = ({ machine }: ClusterStatus) => machine?.version === machineVersions.newest;
+      await lab.until('the newest version', isNewest);
       await programs.scaleTo(few);
       await programs.scaleTo(many);
       const kill = await killBusiest(programs, lab);
