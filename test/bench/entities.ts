@@ -124,6 +124,8 @@ await withServers(['--expect', '3'], async (servers) => {
   if (parts.includes('changes')) {
     await using counters = new Counters(client, targets, 'changes');
     await counters.grow(3);
+    await during(counters, 'the first ten seconds', () => pause(10_000));
+    await during(counters, 'no change', () => pause(3000));
     await during(counters, 'a deploy of three programs', async () => {
       for (let count = 0; count < 3; count++) {
         await counters.grow();

@@ -10,6 +10,7 @@ import type { Timer } from '../../base/clock.ts';
 import { isTemporary } from '../calls/holding-loop.ts';
 import { until } from '../support/abort.ts';
 import type { HostDeps } from './activation.ts';
+import { shardCount } from './protocol.ts';
 
 /** Most alarms of one shard that ring at once. */
 const ringingMax = 16;
@@ -19,6 +20,10 @@ const sleepMillisMax = 60_000;
 
 /** The pause after a read or a commit that failed, milliseconds. */
 const retryMillis = 1000;
+
+/** A new owner first reads the index after one to two times this, milliseconds. Shards move by the
+ * dozen, and all their reads would delay the calls that have waited for the move. */
+const firstReadMillis = 300;
 
 const decoder = new TextDecoder();
 
@@ -32,6 +37,8 @@ export class Alarms {
   readonly #ringing = new Map<string, number>();
   /** The earliest time that an alarm may have; Infinity: there is none. */
   #from = 0;
+  /** The index is not read before this time. */
+  #readsAt: number;
   #wake = (): void => {};
 
   /** @param ring runs an alarm, and removes its key from the index unless it rejects */
@@ -45,19 +52,21 @@ export class Alarms {
     this.#signal = signal;
     this.#deps = deps;
     this.#ring = ring;
+    this.#readsAt = deps.core.clock.wallMillis() + firstReadMillis * (1 + shard / shardCount);
   }
 
   /** Call this when the index may have got a key with this time. */
   expect(at: number): void {
-    if (at >= this.#from) return;
-    this.#from = at;
+    if (at >= this.#from && at >= this.#readsAt) return;
+    this.#from = Math.min(at, this.#from);
+    this.#readsAt = Math.min(at, this.#readsAt);
     this.#wake();
   }
 
   /** Rings alarms until the signal is aborted. */
   async run(): Promise<void> {
     while (!this.#signal.aborted) {
-      const leftMillis = this.#from - this.#deps.core.clock.wallMillis();
+      const leftMillis = Math.max(this.#from, this.#readsAt) - this.#deps.core.clock.wallMillis();
       const isIdle = leftMillis === Number.POSITIVE_INFINITY || this.#ringing.size >= ringingMax;
       if (isIdle) await this.#sleep(Number.POSITIVE_INFINITY);
       else if (leftMillis > 0) await this.#sleep(Math.min(leftMillis, sleepMillisMax));
