@@ -20,6 +20,8 @@ const calls = {
         },
       },
       alarm: () => {},
+      // 100,000 first calls outlast the default, so the further calls would load them again.
+      idleMillis: 600_000,
     });
     await counters.ready();
   },
