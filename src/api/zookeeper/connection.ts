@@ -89,8 +89,9 @@ export interface ConnectionHost {
   readonly isOutdated: boolean;
   readonly watches: Watches;
   readonly lists: LongLists;
-  /** Sends a write to the log. Never call this while the state machine applies an entry. */
-  propose(write: ZnodeWrite): void;
+  /** Sends a write to the log. Never call this while the state machine applies an entry.
+   * @param bytes the size of its request */
+  propose(write: ZnodeWrite, bytes: number): void;
   readonly renewals: Renewals;
   readonly traffic: Traffic;
   /** Whether there has been no leader for longer than a failover takes. */
@@ -536,17 +537,17 @@ export class Connection implements Reader, Renewed {
   #submit(request: ZnodeRequest, bytes: number): void {
     const millis = request.op === 'close' ? 0 : this.access.sessionDelay(bytes);
     if (millis === null) return this.close('too many sessions begin without a login');
-    if (millis === 0) return this.#propose(request);
-    const checked = this.#checked(() => this.#propose(request));
+    if (millis === 0) return this.#propose(request, bytes);
+    const checked = this.#checked(() => this.#propose(request, bytes));
     this.#isChecking = true;
     this.host.deps.clock.after(millis, () => checked(null));
   }
 
-  #propose(asked: ZnodeRequest): void {
+  #propose(asked: ZnodeRequest, bytes: number): void {
     const { session, attachment } = this;
     const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
     const request = caller === undefined ? asked : { ...asked, caller };
-    this.host.propose({ session, attachment, sequence: this.#sequence, request });
+    this.host.propose({ session, attachment, sequence: this.#sequence, request }, bytes);
   }
 
   /** Answers the queued reads that come before the first unanswered write. If such a write exists,

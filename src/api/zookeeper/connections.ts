@@ -9,11 +9,17 @@ import type { RequestMeter } from '../../base/metrics/meters.ts';
 import { Lane } from '../../base/scheduler.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
 import { KeyedTokenBucket } from '../../base/token-bucket.ts';
+import { TurnBatcher } from '../../base/turn-batcher.ts';
 import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
 import { softQuotaExceeded } from '../../state/zookeeper/quotas.ts';
 import type { Znode } from '../../state/zookeeper/znode.ts';
-import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.ts';
+import {
+  addsData,
+  isQuickRequest,
+  type ZkError,
+  type ZnodeWrite,
+} from '../../state/zookeeper/znode-commands.ts';
 import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.ts';
 import { configPath } from '../../state/zookeeper/znode-path.ts';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.ts';
@@ -44,6 +50,10 @@ const drainedMillisMin = 2000;
 const configRate = { burst: 1, perSecond: 1 };
 const warningRate = { burst: 1, perSecond: 1 / 60 };
 
+/** The most bytes of requests that share a command, each counted with `requestCost`. So a command
+ * takes about a millisecond to apply. */
+const commandBytesMax = 64 * 1024;
+
 /** The parts of the server that stay the same when a snapshot replaces the znode tree. */
 export interface ServerContext {
   readonly settings: ZooKeeperSettings;
@@ -73,6 +83,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly #bySession = new Map<LeaseId, Connection>();
   readonly #scheduled = new Set<Connection>();
   readonly #lane: Lane;
+  /** The writes of a turn that add data. A command for each would take a fifth more CPU time. */
+  readonly #additions: TurnBatcher<ZnodeWrite>;
   /** The sessions that were disconnected since this server was drained for maintenance. Each
    * session is disconnected only once. */
   readonly #drainedSessions = new Set<LeaseId>();
@@ -90,6 +102,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.znodes = znodes;
     this.#context = context;
     this.#lane = new Lane(clock, 'clients');
+    const atTurnEnd = (flush: () => void) => clock.atTurnEnd(flush);
+    this.#additions = new TurnBatcher(clock, commandBytesMax, this.#execute, atTurnEnd);
     this.authorizer = authorizer;
     this.meterOf = deps.meters.protocol('zookeeper');
     // Connection numbers begin at 52 random bits, so that two servers, or two starts of one server,
@@ -188,16 +202,25 @@ export class Connections implements ConnectionHost, ZnodeListener {
     if (this.#bySession.get(session) === connection) this.#bySession.delete(session);
   }
 
-  /** After a failure the write may or may not be applied, which ZooKeeper reports by closing its
-   * connection. A failure may come at once, while that connection still handles its requests. */
-  propose(write: ZnodeWrite): void {
-    const { session, replica } = this.#context;
-    const command = { op: 'writeZnodes', isFull: replica.isStateFull, writes: [write] } as const;
-    session.execute(command, (outcome) => {
-      if (outcome.ok) return;
-      this.deps.clock.afterTurn(() => this.all.get(write.attachment)?.close(outcome.error.message));
-    });
+  /** Only writes of one weight may share a command: a full disk rejects all or none of them. */
+  propose(write: ZnodeWrite, bytes: number): void {
+    const { request } = write;
+    if (addsData(request) && isQuickRequest(request)) return this.#additions.add(write, bytes);
+    this.#additions.flush();
+    this.#execute([write]);
   }
+
+  /** After a failure the writes may or may not be applied, which ZooKeeper reports by closing their
+   * connections. A failure may come at once, while a connection still handles its requests. */
+  readonly #execute = (writes: readonly ZnodeWrite[]): void => {
+    const { session, replica } = this.#context;
+    session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
+      if (outcome.ok) return;
+      this.deps.clock.afterTurn(() => {
+        for (const { attachment } of writes) this.all.get(attachment)?.close(outcome.error.message);
+      });
+    });
+  };
 
   /** Runs the scheduled connections for one time slice, and leaves the rest for the next turn of
    * the event loop. Otherwise an event for thousands of connections would delay heartbeats. */
@@ -258,7 +281,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
       return;
     const data = utf8Bytes(text);
     const request = { op: 'setConfig', index: status.configurationIndex, data } as const;
-    this.propose({ session: 0, attachment: 0, sequence: 0, request });
+    this.propose({ session: 0, attachment: 0, sequence: 0, request }, data.length);
   }
 
   #warn(fields: Readonly<Record<string, string | number>>, event: string): void {

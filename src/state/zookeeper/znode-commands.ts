@@ -211,9 +211,9 @@ export type ZnodeEdit = ValueOf<typeof edit>;
 /** The commands about znodes. */
 export const znodeCommands = {
   /**
-   * Writes of clients; only release 0.1.0 puts several into one command. Each succeeds or fails
-   * by itself. The server learns the results from a `ZnodeListener`, not from the reply. `isFull`:
-   * the storage quota is reached, so operations that add data fail with `quotaExceeded`.
+   * Writes of clients. Each succeeds or fails by itself. The server learns the results from a
+   * `ZnodeListener`, not from the reply. `isFull`: the storage quota is reached, so operations that
+   * add data fail with `quotaExceeded`.
    */
   writeZnodes: {
     code: 70,

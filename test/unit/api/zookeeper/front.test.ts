@@ -27,14 +27,14 @@ function heldBytes(stage: FrontStage): number {
   return stage.one.memory.usage().used;
 }
 
-test('each write of a turn is a command, and each read sees just the earlier ones', () => {
+test('the additions of a turn are one command, and each read sees just the earlier ones', () => {
   const stage = new FrontStage();
   const [client, other] = [stage.one.connect(), stage.one.connect()];
   const before = stage.commands.length;
   other.send(create('/other'), () => {});
   const requests = [get('/a'), create('/a', { data: '1' }), get('/a'), set('/a', '2'), get('/a')];
   const answers = stage.ask(client, ...requests);
-  assert.is(stage.commands.length, before + 3);
+  assert.is(stage.commands.length, before + 1);
   assert.equal(
     answers.map(({ error, data }) => data ?? error),
     [-101, 0, '1', 0, '2'],
@@ -201,6 +201,16 @@ test('after a rejected write its connection ends, and its later writes are not a
   stage.pass(50);
   assert.equal(errorsOf(answers), [-4, -4]);
   assert.equal(errorsOf(stage.ask(other, get('/a'), get('/b'), create('/c'))), [-101, -101, 0]);
+});
+
+test('a deletion shares no command with additions, which a full disk would reject', () => {
+  const stage = new FrontStage();
+  const client = stage.one.connect();
+  const before = stage.commands.length;
+  const remove = { op: 'delete', path: '/a' } as const;
+  const answers = stage.ask(client, create('/a'), set('/a'), remove, create('/a'), create('/b'));
+  assert.equal(errorsOf(answers), [0, 0, 0, 0, 0]);
+  assert.is(stage.commands.length, before + 3);
 });
 
 test('after a snapshot is installed, clients reconnect and get the events that they missed', () => {
