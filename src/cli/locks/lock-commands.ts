@@ -68,11 +68,10 @@ export const lock = command({
   async run(given, context) {
     const args = passable(given.command);
     if (isOperating(given, args)) return operate(context, given, 'lock');
-    const client = await context.connect();
     const { name, holders } = given;
-    const take = (options: LockOptions) => client.lock(name, { ...options, holders });
+    const take: Take = (client, options) => client.lock(name, { ...options, holders });
     const value = argumentBytes(processName());
-    return hold(context, given, args, taker(client, { ...given, own: 'lock', value }, take));
+    return hold(context, given, args, taker({ ...given, own: 'lock', value }, take));
   },
 });
 
@@ -103,10 +102,9 @@ export const elect = command({
     if (args.length === 0 && first?.text.includes('/') && lookUp(first.text) === 'runnable') {
       warn(`${first.text} is only the value that others see: to run it, put -- before it`);
     }
-    const client = await context.connect();
     const value = argumentBytes(first?.text ?? processName());
-    const take = (options: LockOptions) => client.elect(given.name, value, options);
-    return hold(context, given, args, taker(client, { ...given, own: 'election', value }, take));
+    const take: Take = (client, options) => client.elect(given.name, value, options);
+    return hold(context, given, args, taker({ ...given, own: 'election', value }, take));
   },
 });
 
@@ -180,22 +178,23 @@ function leaderJson(name: string, leader: Leader | null): Record<string, unknown
 }
 
 /** Waits for a lock or a leadership. */
-type Take = (options: LockOptions) => Promise<Held>;
+type Take = (client: Client, options: LockOptions) => Promise<Held>;
 
 /**
  * Chooses between `takeOwn` and the queue of etcd's clients, and refuses a name that is in use in
  * the other way. It looks again after the wait, during which such a client may have come.
  */
 function taker(
-  client: Client,
   given: OperatorValues & { readonly own: 'lock' | 'election'; readonly value: Uint8Array },
   takeOwn: Take,
 ): Take {
   const other = { name: given.name, other: given.etcd ? given.own : 'etcd' } as const;
-  return async (options) => {
+  return async (client, options) => {
     const limits = { timeoutMillis: options.timeoutMillis, signal: options.signal };
     await refuseOtherKind(client, other, limits);
-    const held = await (given.etcd ? takeEtcdLock(client, given, options) : takeOwn(options));
+    const held = await (given.etcd
+      ? takeEtcdLock(client, given, options)
+      : takeOwn(client, options));
     await refuseOtherKind(client, other, limits).catch(async (error: unknown) => {
       await giveUp(held);
       throw error;
@@ -214,12 +213,16 @@ async function giveUp(held: Held): Promise<void> {
  * @param args the command to run meanwhile; empty: hold until a signal
  */
 async function hold(
-  { limits, report }: CommandContext,
+  { connect, limits, report }: CommandContext,
   { name, ttl, wait }: Values<typeof holdOptions> & { readonly name: string },
   args: readonly string[],
   take: Take,
 ): Promise<number> {
-  await using guard = args.length > 0 ? await Guard.start() : null;
+  // The guard's process takes as long to start as the client to connect, so both begin at once.
+  const begun = [args.length > 0 ? Guard.start() : null, connect()] as const;
+  await Promise.allSettled(begun);
+  await using guard = await begun[0];
+  const client = await begun[1];
   const interrupt = new AbortController();
   let interruptCode = 0;
   let held: Held | undefined;
@@ -233,7 +236,12 @@ async function hold(
   if (isService) process.on('SIGHUP', reload);
   try {
     const waitMillis = typeof wait === 'boolean' ? 0 : wait;
-    held = await take({ ...limits(), ttlMillis: ttl, waitMillis, signal: interrupt.signal });
+    held = await take(client, {
+      ...limits(),
+      ttlMillis: ttl,
+      waitMillis,
+      signal: interrupt.signal,
+    });
     if (interrupt.signal.aborted) return interruptCode;
     if (held.remainingMillis === 0) throw new CommandError('the lock was lost');
     if (guard !== null) {

@@ -298,13 +298,16 @@ export class OperatorCalls {
     options: ReadOptions,
   ): AsyncGenerator<TransferPart, void> {
     let position: TransferPosition = { entriesAfter: 0, fileOffset: 0 };
-    for (;;) {
-      const part = await this.#ask(offer.transfer, position, options);
+    for (let asked = this.#ask(offer.transfer, position, options); ;) {
+      const part = await asked;
       if (part.type !== 'entries' && part.type !== 'piece') throw unexpectedReply(part.type);
       const next = positionAfter(part, position, offer.header.base.index);
       if (next === null) throw unexpectedReply(`${part.type} of another place`);
       if (isLastPart(part)) return;
       position = next;
+      // The server makes the next part while this one is written. The caller may never take it.
+      asked = this.#ask(offer.transfer, position, options);
+      asked.catch(() => {});
       yield part;
     }
   }
