@@ -314,6 +314,25 @@ test('alarms ring without calls, after all were down, and load nothing before', 
   assert.equal([rung, await keys('alarm'), await keys('data')], [['1'], 0, 0]);
 });
 
+test('a new owner defers only the alarms of former owners, and only briefly', async () => {
+  const rung: string[] = [];
+  const alarm = (_: Counter, { id }: EntityContext) => rung.push(id);
+  const scripts: Record<string, Script> = {
+    soon: (_, { setAlarm }) => setAlarm(100),
+    now: (_, { setAlarm }) => setAlarm(0),
+  };
+  const { clock, a, host, all } = await counters(scripts, { alarm });
+  await clock.until(all.get('former').run('soon'));
+  await clock.until(a.all.close());
+  await clock.elapse(1000);
+  await clock.until(host('b').all.ready());
+  await clock.until(all.get('own').run('now'));
+  await clock.elapse(20);
+  assert.equal(rung, ['own']);
+  await clock.elapse(600);
+  assert.equal(rung, ['own', 'former']);
+});
+
 test('an alarm that throws rings again after growing pauses, and can set the next', async () => {
   const times: number[] = [];
   const alarm = (_: Counter, { setAlarm }: EntityContext) => {
