@@ -17,6 +17,8 @@ const rows: readonly (readonly [string, RegExp])[] = [
   ['status -Phunter2', /^unknown option '-P…'; see/],
   ['lock backup mysqldump -phunter2', /^"-p…" follows "mysqldump"/],
   ['lock backup mysqldump --password=hunter2', /^"--password=…" follows "mysqldump"/],
+  ['lock backup --password hunter2 -- true', /^unknown option '--password'; see/],
+  ['lock backup -P hunter2 --ttl 3s', /^unknown option '-P'; see/],
   ['mirror --from http://ann:hunter2@host:2379', /argument 'http:\/\/…@host:2379' is invalid/],
   ['mirror --from ann:hunter2@/hunter2@host', /argument '…@host' is invalid/],
   ['mirror --from a:1,b:2', /argument 'a:1,b:2' is invalid/],
