@@ -33,6 +33,7 @@ export function onlyPrivate(dialer: ClientDialer): ClientDialer {
       stream.close();
       throw cleartextError(address, 'use TLS (--tls-ca, or the option tls)');
     },
+    resolve: dialer.resolve,
     stop: () => dialer.stop(),
   };
 }

@@ -14,9 +14,9 @@ import type { ClientDialer } from '../transport/transport.ts';
 import { ClusterBinding, type ClusterMove } from './connection/cluster-binding.ts';
 import { Link } from './connection/link.ts';
 import { Requests } from './connection/requests.ts';
-import { Targets } from './connection/search.ts';
 import { ServerChoice } from './connection/server-choice.ts';
 import { Session } from './connection/session.ts';
+import { Targets } from './connection/targets.ts';
 import { Program } from './fleet/program.ts';
 import type { ClientSettings, LocalServer } from './options.ts';
 import type { Reader } from './readers/reader.ts';
@@ -195,7 +195,11 @@ export class ClientCore {
     const server = { targets: [link.address, ...settings.targets], inOrder: true };
     const stays = { preferLeader: false, preferNear: false, clusterId: binding.clusterId };
     const own = { ...settings, ...server, ...stays, onConnection: undefined, join: null };
-    const shared: ClientDialer = { dial: (...args) => dialer.dial(...args), stop: async () => {} };
+    const shared: ClientDialer = {
+      dial: (...args) => dialer.dial(...args),
+      resolve: dialer.resolve,
+      stop: async () => {},
+    };
     const deps = { ...this.#deps, dialer: shared, awaited: () => {} };
     this.#second ??= new ClientCore(own, deps);
     return this.#second;

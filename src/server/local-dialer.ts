@@ -43,6 +43,7 @@ export function localDialer(server: LocalAccess, isOpen: boolean): ClientDialer 
       near.close();
       throw new QuorateError('STOPPING', `${address}: the server of this process has stopped`);
     },
+    resolve: network.resolve,
     stop: () => network.stop(),
   };
 }

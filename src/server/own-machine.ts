@@ -9,6 +9,10 @@ import { isOwnHost } from '../transport/network/socket-path.ts';
 import type { ServerConfig } from './settings/config.ts';
 import { seedSources } from './settings/seed-sources.ts';
 
+/** A name that has not resolved in this time leads elsewhere, milliseconds. A start or a stop of
+ * the server waits for the answer. The time allows for one name server that is down. */
+const lookupMillisMax = 3000;
+
 /** Whether all IP addresses of the host in `host:port` belong to this machine. */
 export async function isOnThisMachine(address: string): Promise<boolean> {
   const ips = await ipsOf(hostOf(address));
@@ -31,5 +35,5 @@ async function isOfServer(address: string, { host, port, advertise }: ServerConf
 }
 
 function ipsOf(host: string): Promise<readonly string[]> {
-  return resolveHost(host).catch(() => []);
+  return resolveHost(host, AbortSignal.timeout(lookupMillisMax)).catch(() => []);
 }

@@ -9,7 +9,7 @@ import type { Log } from '../base/log.ts';
 import { backgroundClock } from '../base/node-clock.ts';
 import { Rng } from '../base/rng.ts';
 import { ClusterBinding } from '../client/connection/cluster-binding.ts';
-import { Targets } from '../client/connection/search.ts';
+import { Targets } from '../client/connection/targets.ts';
 import { Program } from '../client/fleet/program.ts';
 import { resolveOptions } from '../client/options.ts';
 import type { ClientDialer } from '../transport/transport.ts';

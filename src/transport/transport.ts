@@ -143,7 +143,8 @@ export interface Transport {
     address: string,
     signal: AbortSignal,
   ): Promise<{ readonly peer: PeerId; readonly handshake: Handshake }>;
-  /** The numeric addresses that an address stands for now; none if its name does not resolve. */
+  /** The numeric addresses that an address stands for now. Rejects with one line if its name does
+   * not resolve. */
   resolve(address: string): Promise<readonly string[]>;
   isLinked(peer: PeerId): boolean;
   /** The latest round-trip time to `peer`, milliseconds; 0 without a link or a measurement. */
@@ -172,5 +173,11 @@ export interface ClientDialer {
    * while many clients connect
    */
   dial(address: string, signal: AbortSignal, accepted?: () => void): Promise<ClientStream>;
+  /** The numeric addresses that an address with a host name stands for now. From then on, their
+   * servers may show a certificate for that name. Rejects with one line.
+   * @default each address leads to one server */
+  readonly resolve?:
+    | ((address: string, signal: AbortSignal) => Promise<readonly string[]>)
+    | undefined;
   stop(): Promise<void>;
 }

@@ -5,12 +5,11 @@
 
 // time limit: 300 s
 
-import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.ts';
 import { inLab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';
-import { letClientsIn, stepOf } from './letting-in.ts';
+import { giveNewSecret, letClientsIn, stepOf } from './letting-in.ts';
 
 const test = testWith(...labRequirements);
 
@@ -21,13 +20,7 @@ test(
   'servers with EXPECT on three machines name secret new, and create one cluster with its file',
   inLab(3, async (lab) => {
     await Promise.all(lab.servers.map((server) => server.start({ ...command, expect: 3 })));
-    const steps = await Promise.all(lab.servers.map(stepOf));
-    const made = `${lab.directory}/secret.key`;
-    await lab.quorate(['secret', 'new', made]);
-    for (const step of steps) {
-      assert.match(step, 'quorate secret new');
-      fs.copyFileSync(made, step.split(' ').at(-1) as string);
-    }
+    await giveNewSecret(lab, lab.servers);
     await letClientsIn(lab, lab.server(1));
     await lab.untilVoters(3);
   }),

@@ -28,6 +28,18 @@ export async function letIn(lab: Lab, server: LabServer): Promise<void> {
   fs.writeFileSync(file, out);
 }
 
+/** Does what servers say that wait to create a cluster together: makes one secret, and saves it in
+ * the file that each names. */
+export async function giveNewSecret(lab: Lab, servers: readonly LabServer[]): Promise<void> {
+  const steps = await Promise.all(servers.map(stepOf));
+  const made = `${lab.directory}/secret.key`;
+  await lab.quorate(['secret', 'new', made]);
+  for (const step of steps) {
+    assert.match(step, 'quorate secret new');
+    fs.copyFileSync(made, step.split(' ').at(-1) as string);
+  }
+}
+
 /** Gives the account of the clients the secret of a member. */
 export async function letClientsIn(lab: Lab, member: LabServer): Promise<void> {
   const file = `${lab.directory}/carried.key`;

@@ -26,7 +26,7 @@ import {
   plainEnvironment,
   program,
 } from './lab-server.ts';
-import { letClientsIn, letIn, stepOf } from './letting-in.ts';
+import { giveNewSecret, letClientsIn, letIn, stepOf } from './letting-in.ts';
 
 useShortTimeouts();
 
@@ -36,41 +36,35 @@ const rounds = Number(process.env['ROUNDS'] ?? sample(1, 20));
 const command = { byMake: true, mdns: true, cluster: 'orders' } as const;
 const created = 'created a new, empty cluster';
 
-/** The command of a server that joins `first`, or with null, the command that all have for mDNS. */
-function closedCommand(first: LabServer | null): LabStart {
-  const closed = { byMake: true, isClosed: true };
-  return first === null ? { ...closed, ...command } : { ...closed, peers: [first.address] };
+/** The command that all servers have. With mDNS it needs no peers. */
+function closedCommand(lab: Lab, usesPeers: boolean): LabStart {
+  const peers = usesPeers ? lab.servers.slice(0, 3).map(({ address }) => address) : [];
+  return { ...command, isClosed: true, peers, mdns: !usesPeers, millis: 90_000 };
 }
 
-/** Starts five servers at the same moment, lets four in, and waits until each says that it votes. */
+/** Starts five servers at the same moment, lets them in, and waits until each says that it votes. */
 async function formCluster(lab: Lab, usesPeers: boolean): Promise<void> {
   const five = lab.servers.slice(0, 5);
-  const first = lab.server(1);
   const line = 'this server votes; the cluster now tolerates 2 failures';
   const since = (server: LabServer) => ({ from: server.lines.length, millis: 90_000 });
   const votes = five.map((server) => server.says(line, since(server)));
   const creator = Promise.any(
     five.map((server) => server.says(created, since(server)).then(() => server)),
   );
-  const starts = five.map((server) => {
-    const own = closedCommand(usesPeers && server !== first ? first : null);
-    return server.start({ ...own, mdns: !usesPeers, millis: 90_000 });
-  });
-  await Promise.all(starts);
-  await Promise.all(
-    lab
-      .without(await creator)
-      .slice(0, 4)
-      .map((server) => letIn(lab, server)),
-  );
+  await Promise.all(five.map((server) => server.start(closedCommand(lab, usesPeers))));
+  if (usesPeers) await giveNewSecret(lab, five);
+  else {
+    const others = lab.without(await creator).slice(0, 4);
+    await Promise.all(others.map((server) => letIn(lab, server)));
+  }
   await Promise.all(votes);
   const creators = five.filter(({ reported }) => reported.some((line) => line.includes(created)));
-  assert.is(creators.length, 1);
+  assert.is(creators.length, usesPeers ? 3 : 1);
 }
 
 /** Asserts that a host which was given nothing is served by no protocol, and cannot join. */
 async function assertKeptOut(lab: Lab, stranger: LabServer, member: LabServer): Promise<void> {
-  await stranger.start(closedCommand(member));
+  await stranger.start({ byMake: true, isClosed: true, peers: [member.address] });
   assert.match(await stepOf(stranger), 'quorate secret show');
   const own = [process.execPath, 'test/lab/stranger.ts'];
   const where = [...member.address.split(':'), String(metricsPort)];
@@ -120,7 +114,7 @@ for (const way of ['PEERS', 'mDNS']) {
       }
       const sixth = lab.server(6);
       const member = lab.running[0] as LabServer;
-      await sixth.start({ ...closedCommand(way === 'PEERS' ? member : null), millis: 60_000 });
+      await sixth.start(closedCommand(lab, way === 'PEERS'));
       await letIn(lab, sixth);
       await sixth.says('joined the cluster', { millis: 60_000 });
       await write(part(2));

@@ -49,8 +49,8 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'members-do-not-knock',
     file: 'src/cluster/wiring/cluster-node.ts',
-    from: 'deps.secrets.greet(address, this.greeting)',
-    to: 'deps.secrets.greet(address, null)',
+    from: 'secrets.greet(address, this.greeting)',
+    to: 'secrets.greet(address, null)',
     killer: { file: 'sim/scenarios/default-start.long.test.ts', test: 'has heard a knock' },
     why: 'a first server with a new disk and a new home creates a second cluster',
   },
@@ -80,6 +80,22 @@ export const bootstrapMutants: readonly Mutant[] = [
     to: '',
     killer: { file: 'unit/cluster/discovery/seeds.test.ts', test: 'no cluster may be created' },
     why: 'with --leader, an outage of DNS creates a second cluster',
+  },
+  {
+    name: 'name-is-one-server',
+    file: 'src/cluster/discovery/resolved-name.ts',
+    from: 'answer.toSorted().slice(0, this.#addressesMax)',
+    to: 'answer.toSorted().slice(0, 3)',
+    killer: { file: 'sim/scenarios/named-seeds.long.test.ts', test: 'behind one name join' },
+    why: 'new servers behind one name overlook the member that it also stands for',
+  },
+  {
+    name: 'silent-seeds-are-empty',
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
+    from: '2 * empty <= all',
+    to: '2 * empty < all',
+    killer: { file: 'sim/scenarios/named-seeds.long.test.ts', test: 'most of those that they' },
+    why: 'three new servers that cannot reach the three old ones create a second cluster',
   },
   {
     name: 'neighbours-count-beside-peers',

@@ -32,6 +32,11 @@ export function isLoopbackHost(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(?:\.\d{1,3}){3}$/.test(host);
 }
 
+/** Whether the host is an IP address, and not a name. */
+export function isNumericHost(host: string): boolean {
+  return host.includes(':') || /^[\d.]+$/.test(host);
+}
+
 /** Whether the host means all interfaces of a listener. */
 export function isWildcardHost(host: string): boolean {
   return host === '0.0.0.0' || host === '::';

@@ -8,6 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { createConnection, isIP, type Socket } from 'node:net';
 import {
   type ConnectionOptions,
+  checkServerIdentity,
   connect,
   createSecureContext,
   type SecureContext,
@@ -15,12 +16,18 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { afterEvents, type Clock } from '../../base/clock.ts';
-import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import {
+  type Address,
+  formatAddress,
+  hostOf,
+  parseAddress,
+  portOf,
+} from '../../base/encoding/addresses.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
 import { batchProtocol } from '../../proto/client/client-path.ts';
 import { clientProtocol, clientTls, offerOf } from '../../transport/network/client-encryption.ts';
 import { asDialError, handshakeError } from '../../transport/network/dial-error.ts';
-import { socketLookup } from '../../transport/network/names.ts';
+import { lookUp, socketLookup } from '../../transport/network/names.ts';
 import type { NetworkSecret } from '../../transport/network/network-secret.ts';
 import type { ClientDialer, ClientStream } from '../../transport/transport.ts';
 import { BatchStream } from './batch-stream.ts';
@@ -51,7 +58,6 @@ const stopMillisMax = 1000;
  * are on, because an idle stream is silent and firewalls forget silent connections.
  */
 const socketOptions = {
-  lookup: socketLookup,
   autoSelectFamily: true,
   autoSelectFamilyAttemptTimeout: 500,
   noDelay: true,
@@ -85,6 +91,8 @@ class TlsClientDialer implements ClientDialer {
   readonly #certificates: SecureContext | null;
   readonly #clock: Clock;
   readonly #streams = new Set<BatchStream>();
+  /** The IP addresses that each name stood for last. A certificate rarely lists them. */
+  readonly #hostsOfNames = new Map<string, readonly string[]>();
   #isStopped = false;
 
   constructor(options: Required<ClientDialerOptions>, clock: Clock) {
@@ -112,6 +120,16 @@ class TlsClientDialer implements ClientDialer {
       throw asDialError(address, error);
     }
   }
+
+  readonly resolve = async (address: string, signal: AbortSignal): Promise<readonly string[]> => {
+    const name = hostOf(address);
+    const found = await lookUp(name, signal).catch((error) => {
+      throw asDialError(address, error);
+    });
+    const hosts = found.map((one) => one.address);
+    this.#hostsOfNames.set(name, hosts);
+    return hosts.map((host) => formatAddress({ host, port: portOf(address) }));
+  };
 
   /** Closes every stream, after sending what is queued. */
   async stop(): Promise<void> {
@@ -142,7 +160,8 @@ class TlsClientDialer implements ClientDialer {
       const key = secret === null ? 'nothing' : 'secret';
       const proof = this.#certificates === null ? key : 'certificates';
       // TLS begins only after the server has accepted: a refused dial then costs a third less.
-      let socket: Socket = createConnection({ host, port, ...socketOptions });
+      const lookup = socketLookup(signal);
+      let socket: Socket = createConnection({ host, port, lookup, ...socketOptions });
       // An open connection must not keep the process alive. client/connect.ts does that while a
       // call is pending.
       socket.unref();
@@ -206,11 +225,23 @@ class TlsClientDialer implements ClientDialer {
 
   #encryption(host: string, secret: NetworkSecret | null): ConnectionOptions {
     if (this.#certificates !== null) {
-      const name = isIP(host) === 0 && { servername: host };
-      return { secureContext: this.#certificates, ALPNProtocols: [batchProtocol, 'h2'], ...name };
+      const ALPNProtocols = [batchProtocol, 'h2'];
+      return { secureContext: this.#certificates, ALPNProtocols, ...this.#identity(host) };
     }
     secureContext ??= createSecureContext({ ...clientTls, ca: [] });
     const pskCallback = () => offerOf(secret);
     return { secureContext, ALPNProtocols: [batchProtocol, clientProtocol], pskCallback };
+  }
+
+  /** Whom the certificate at a host must name: the host, or the name that has led to it. */
+  #identity(host: string): ConnectionOptions {
+    if (isIP(host) === 0) return { servername: host };
+    const [name] = this.#hostsOfNames.entries().find(([, hosts]) => hosts.includes(host)) ?? [];
+    if (name === undefined) return {};
+    return {
+      servername: name,
+      checkServerIdentity: (_, certificate) =>
+        checkServerIdentity(host, certificate) && checkServerIdentity(name, certificate),
+    };
   }
 }

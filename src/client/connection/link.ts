@@ -27,7 +27,8 @@ import type { ClientDialer, ClientStream } from '../../transport/transport.ts';
 import type { ClientSettings } from '../options.ts';
 import type { ClusterBinding, ClusterMove } from './cluster-binding.ts';
 import { Progress, type ReplyKind, type Waits } from './progress.ts';
-import { Search, type Targets } from './search.ts';
+import { Search } from './search.ts';
+import type { Targets } from './targets.ts';
 import { Window } from './window.ts';
 
 /** A message takes no further call when it has this many bytes, or this many calls. */
@@ -183,6 +184,7 @@ export class Link {
       clock: deps.clock,
       targets: deps.targets,
       reach: (address, signal, accepted) => this.reach(address, signal, accepted),
+      resolve: deps.dialer.resolve,
       failed: (address, error) => {
         if (this.#lastLeft?.address === address) this.#lastLeft = null;
         const trouble = describe(address, error);

@@ -17,7 +17,7 @@ import type { ClusterStatus, MemberStatus } from '../../proto/client/client-mess
 import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
 import type { ClientSettings } from '../options.ts';
 import type { LinkUserDeps, Receiver, Reply } from './link.ts';
-import type { Targets } from './search.ts';
+import type { Targets } from './targets.ts';
 
 const probeEveryMillis = 2000;
 /**

@@ -145,10 +145,12 @@ export class ClusterFormation implements Search {
       log.info({}, 'looking for a cluster to join');
       for (const address of foundBefore) void prober.probe(address, gatherMillis);
     } else if (bootstrapRunner?.isActive) {
-      const waitingFor = bootstrapRunner.waitingFor();
-      log.info({ waitingFor }, 'creating a cluster together with others');
+      log.info(
+        { expect: intent.expect, peers: seeds.named },
+        'creating a cluster together with others',
+      );
     } else if (intent.kind === 'leader') {
-      const fields = { peers: seeds.addresses, seconds: gatherMillis / 1000 };
+      const fields = { peers: seeds.named, seconds: gatherMillis / 1000 };
       log.info(fields, 'asking the peers for a cluster; if they are in none, one is created');
     }
   }
@@ -196,10 +198,11 @@ export class ClusterFormation implements Search {
   /** Refreshes the table, and asks the servers in it. */
   #look(): void {
     const { intent, seeds } = this.#options;
-    const { secrets, peers, bootstrapRunner } = this.#deps;
+    const { secrets, peers, prober, bootstrapRunner } = this.#deps;
     const table = this.#sightings;
-    seeds.refresh();
-    table.refresh(this.addresses());
+    // Adding the search again has new addresses dialled at once.
+    seeds.refresh(() => this.#isStopped || prober.add(this));
+    table.refresh(seeds.all, this.#learned);
     const isDue = table.nowMillis - this.#askedAtMillis >= askMillis;
     if (isDue) {
       this.#askedAtMillis = table.nowMillis;
@@ -216,10 +219,10 @@ export class ClusterFormation implements Search {
       this.learnedOf(peers.unlinkedAddresses());
       return table.query([], false);
     }
-    if (intent.kind !== 'alone' && seeds.addresses.length === 0) return;
+    if (intent.kind !== 'alone' && seeds.named.length === 0) return;
     // A server whose peers are in a cluster needs no links to the rest of its network.
     if (named.every(({ dial, cluster }) => dial && !cluster)) table.keepLinks();
-    table.query(seeds.addresses, isDue);
+    table.query(seeds.all, isDue);
   }
 
   get #view(): View {
@@ -232,7 +235,8 @@ export class ClusterFormation implements Search {
       self: { ...peers.self, ...secrets.own(), peerId: transport.self, findsSecret },
       keptKeys: this.#keptKeys ?? [],
       hasPeers: seeds.areGiven,
-      seedCount: seeds.addresses.length,
+      seedCount: seeds.named.length,
+      isSourceMute: seeds.isSourceMute,
       isSourceFailing: seeds.problems.length > 0,
       hasSigned: bootstrapRunner?.mayJoin === false,
       sightings,
@@ -280,7 +284,7 @@ export class ClusterFormation implements Search {
   /** Has a cluster created, and warns about `others`, the clusters of the same name. */
   #create(others: readonly FoundCluster[]): void {
     const { log, peers, create } = this.#deps;
-    if (this.#options.seeds.addresses.length > 0) {
+    if (this.#options.seeds.named.length > 0) {
       const todo =
         'if a peer is in a cluster and only down, this is a second one: start again without --leader';
       const fields = { answers: findings(this.#sightings.all), todo };

@@ -11,7 +11,9 @@ import type { PeerId } from '../../transport/transport.ts';
 import type { Seeds } from '../discovery/seeds.ts';
 import type { JoinDeps } from '../join/join-deps.ts';
 import type { Sighting } from './rules/first-start-io.ts';
+import { placeOf } from './rules/first-start-words.ts';
 import { hasSameBackup, type ReachedServer, restoredStep } from './rules/restored-start.ts';
+import { seedsIn } from './rules/seed-count.ts';
 
 /** The time between two decisions of a restored server, milliseconds. A start takes about four. */
 const stepMillis = 200;
@@ -63,13 +65,12 @@ export class RestoredStartRunner {
     this.#stepAtMillis = Number.POSITIVE_INFINITY;
     const { peers, log } = this.#deps;
     const own = peers.self.restored as RestoredReport;
-    const seeds = sightings.filter(
-      ({ source, address }) => source === 'named' && this.#seeds.addresses.includes(address),
-    );
+    const seeds = seedsIn(sightings);
     const reached = reachedServers(sightings, seeds);
     this.#introduce(reached, own);
-    const unanswered = seeds.flatMap(({ address, dial, problem = 'no answer yet' }) => {
-      return dial === 'accepted' || dial === 'ownKey' ? [] : `${address}: ${problem}`;
+    const unanswered = seeds.flatMap((seed) => {
+      const { dial, problem = 'no answer yet' } = seed;
+      return dial === 'accepted' || dial === 'ownKey' ? [] : `${placeOf(seed)}: ${problem}`;
     });
     const step = restoredStep({
       name: peers.self.name,

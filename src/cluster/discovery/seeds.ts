@@ -1,14 +1,17 @@
 /**
  * The addresses at which a server looks for its cluster: PEERS, and those that sources such as DNS
- * report. Sources are asked in the background, and only while some part searches.
+ * report. A host name among them is a source too, and each of its addresses is a seed. Sources and
+ * names are asked in the background, and only while some part searches.
  *
- * Invariants: a server with a source has PEERS, whatever the source answers. A source that fails or
- * is empty keeps its last addresses. No source is asked twice at the same time.
+ * Invariants: a server with a source has PEERS, whatever the source answers. A source or a name
+ * that fails or is empty keeps its last addresses. None is asked twice at the same time.
  */
 
 import { Backoff } from '../../base/backoff.ts';
 import type { BaseDeps } from '../../base/base-deps.ts';
+import { hostOf, isNumericHost } from '../../base/encoding/addresses.ts';
 import { oneLine } from '../../base/text/one-line.ts';
+import { ResolvedName, type ResolvedNameDeps } from './resolved-name.ts';
 
 /** How long a source of seed addresses may take to answer, milliseconds. The command-line tools of
  * clouds need several seconds. */
@@ -35,6 +38,17 @@ export interface SeedSource {
 
 export interface SeedsDeps extends BaseDeps {
   readonly sources: readonly SeedSource[];
+  /** @default names are left to the dials */
+  readonly resolve?: ResolvedNameDeps['resolve'];
+}
+
+/** An address as the operator or a source has named it, and what it stands for. */
+export interface Seed {
+  readonly named: string;
+  /** The addresses to dial. Empty while the name has not resolved. */
+  readonly addresses: readonly string[];
+  /** Why there is no address; null: there are some, or the first lookup may still answer. */
+  readonly problem: string | null;
 }
 
 /** The addresses at which a server looks for its cluster: fixed addresses, and those from
@@ -42,11 +56,17 @@ export interface SeedsDeps extends BaseDeps {
 export class Seeds {
   readonly #fixed: readonly string[];
   readonly #sources: readonly AskedSource[];
+  readonly #newName: ((named: string) => ResolvedName) | undefined;
+  readonly #names = new Map<string, ResolvedName>();
+  #isStopped = false;
 
   /** @param fixed addresses that never change, `host:port` */
   constructor(fixed: readonly string[], deps?: SeedsDeps) {
     this.#fixed = fixed;
     this.#sources = deps?.sources.map((source) => new AskedSource(source, deps)) ?? [];
+    if (deps?.resolve === undefined) return;
+    const { clock, resolve } = deps;
+    this.#newName = (named) => new ResolvedName(named, addressesMax, { clock, resolve });
   }
 
   /** Whether the operator has said where the cluster is, even if no address is known yet. */
@@ -54,9 +74,26 @@ export class Seeds {
     return this.#fixed.length > 0 || this.#sources.length > 0;
   }
 
-  /** All seed addresses that are known now, `host:port`. */
-  get addresses(): readonly string[] {
+  /** The addresses as PEERS and the sources name them, `host:port`. */
+  get named(): readonly string[] {
     return [...new Set([...this.#fixed, ...this.#sources.flatMap(({ addresses }) => addresses)])];
+  }
+
+  /** What each of the `named` addresses stands for. */
+  get all(): readonly Seed[] {
+    return this.named.map((named) => {
+      return this.#nameOf(named) ?? { named, addresses: [named], problem: null };
+    });
+  }
+
+  /** All addresses to dial that are known now, `host:port`. */
+  get addresses(): readonly string[] {
+    return [...new Set(this.all.flatMap(({ addresses }) => addresses))];
+  }
+
+  /** Whether some source has never given an address. */
+  get isSourceMute(): boolean {
+    return this.#sources.some(({ addresses }) => addresses.length === 0);
   }
 
   /** Whether every source has answered or failed at least once. */
@@ -70,17 +107,39 @@ export class Seeds {
   }
 
   /**
-   * Queries the sources whose pause is over.
-   * @param changed called when a source answers with new addresses, or for the first time after a
-   * failure
+   * Queries the sources and the names whose pause is over.
+   * @param changed called when one answers with new addresses, or a source for the first time after
+   * a failure
    */
   refresh(changed: () => void = () => {}): void {
-    for (const source of this.#sources) void source.refresh(changed);
+    const answered = (): void => {
+      this.#refreshNames(changed);
+      changed();
+    };
+    for (const source of this.#sources) void source.refresh(answered);
+    this.#refreshNames(changed);
   }
 
   /** Aborts the queries in progress, and starts no more. */
   stop(): void {
+    this.#isStopped = true;
     for (const source of this.#sources) source.stop();
+  }
+
+  #refreshNames(changed: () => void): void {
+    if (this.#isStopped) return;
+    const { named } = this;
+    for (const old of this.#names.keys()) if (!named.includes(old)) this.#names.delete(old);
+    const changedInTime = (): void => {
+      if (!this.#isStopped) changed();
+    };
+    for (const one of named) void this.#nameOf(one)?.refresh(changedInTime);
+  }
+
+  /** The lookups of a named address; undefined: it is dialled as it is. */
+  #nameOf(named: string): ResolvedName | undefined {
+    if (this.#newName === undefined || isNumericHost(hostOf(named))) return undefined;
+    return this.#names.getOrInsertComputed(named, this.#newName);
   }
 }
 

@@ -15,7 +15,9 @@ import { seedsMax } from '../../transport/messages/peer-messages.ts';
 import type { Handshake, PeerId } from '../../transport/transport.ts';
 import { decisiveAnswer } from '../bootstrap/rules/first-start.ts';
 import type { Sighting } from '../bootstrap/rules/first-start-io.ts';
+import { withoutSpareAddresses } from '../bootstrap/rules/seed-count.ts';
 import type { JoinDeps, Secrets } from '../join/join-deps.ts';
+import type { Seed } from './seeds.ts';
 
 /** How long a server may take to answer a query, milliseconds. */
 const answerMillisMax = 3000;
@@ -41,15 +43,13 @@ export class Sightings {
   /** By source and address. A server on the network whose key is known has a row by that key. */
   readonly #rows = new Map<string, Sighting & { addresses?: readonly string[] }>();
   #refreshedAtMillis: number | null = null;
-  /** The addresses in PEERS as members may know them. */
-  #resolved: readonly string[] = [];
 
   constructor(deps: SightingsDeps) {
     this.#deps = deps;
   }
 
   get all(): readonly Sighting[] {
-    return [...this.#rows.values()];
+    return withoutSpareAddresses([...this.#rows.values()], this.#deps.transport.addresses());
   }
 
   /** Notes a greeting that mDNS has brought, or a knock. */
@@ -67,15 +67,15 @@ export class Sightings {
   }
 
   /** Brings the time, and what dials and links have found, up to date.
-   * @param addresses those that the server dials */
-  refresh(addresses: readonly string[]): void {
+   * @param learned the addresses that the server dials besides its seeds */
+  refresh(seeds: readonly Seed[], learned: Iterable<string>): void {
     const { clock, transport, peers } = this.#deps;
     const now = clock.monotonicMillis();
     this.nowMillis += Math.min(now - (this.#refreshedAtMillis ?? now), stepMillisMax);
     this.#refreshedAtMillis = now;
-    for (const address of addresses) this.#dialled(this.#row('named', address, address, true));
+    const named = this.#refreshNamed(seeds, learned);
     for (const [key, row] of this.#rows) {
-      if (row.source === 'named' && !addresses.includes(row.address)) this.#rows.delete(key);
+      if (row.source === 'named' && !named.has(row.address)) this.#rows.delete(key);
       row.isLinked =
         row.peer !== undefined && row.dial !== 'rejected' && transport.isLinked(row.peer);
       if (row.source !== 'network' || row.peer === undefined) continue;
@@ -86,6 +86,27 @@ export class Sightings {
       // An answer ends with its link, and when its server has got into a cluster since.
       if (!handshake || (handshake.clusterId !== null && !row.cluster)) row.answer = undefined;
     }
+  }
+
+  /** Refreshes the row of each dialled address, and of each name that has no address yet.
+   * @returns the addresses of these rows */
+  #refreshNamed(seeds: readonly Seed[], learned: Iterable<string>): ReadonlySet<string> {
+    const namedAs = new Map<string, string[]>();
+    const unresolved = new Map<string, Seed>();
+    for (const seed of seeds) {
+      if (seed.addresses.length === 0) unresolved.set(seed.named, seed);
+      for (const address of seed.addresses) namedAs.getOrInsert(address, []).push(seed.named);
+    }
+    for (const address of learned) if (!unresolved.has(address)) namedAs.getOrInsert(address, []);
+    for (const [address, entries] of namedAs) {
+      const row = this.#row('named', address, address, true);
+      this.#dialled(Object.assign(row, { namedAs: entries, isLearned: entries.length === 0 }));
+    }
+    for (const [name, { problem }] of unresolved) {
+      const failure = problem === null ? {} : { dial: 'unreachable', problem };
+      Object.assign(this.#row('named', name, name, true), { greeting: null, ...failure });
+    }
+    return new Set([...namedAs.keys(), ...unresolved.keys()]);
   }
 
   #dialled(row: Sighting): void {
@@ -132,12 +153,9 @@ export class Sightings {
    * Asks the linked servers how they relate to a server with these PEERS.
    * @param again whether to ask those too that have answered
    */
-  query(seeds: readonly string[], again: boolean): void {
-    if (again) void this.#resolve(seeds);
-    // Members would answer a query without addresses as if this server had no PEERS.
-    if (seeds.length > 0 && this.#resolved.length === 0) return;
+  query(seeds: readonly Seed[], again: boolean): void {
     const query = (ref: number) =>
-      ({ type: 'discoveryQuery', ref, seeds: this.#resolved }) as const;
+      ({ type: 'discoveryQuery', ref, seeds: this.#asMembersKnow(seeds) }) as const;
     for (const row of this.#rows.values()) {
       if (row.source !== 'network' || !row.isLinked || row.isAsked) continue;
       if (row.answer !== undefined && !again) continue;
@@ -195,17 +213,19 @@ export class Sightings {
     return row;
   }
 
-  /** Resolves PEERS to IP addresses. Addresses of this machine become loopback addresses, because
-   * other machines may have the same addresses (172.17.0.1). */
-  async #resolve(seeds: readonly string[]): Promise<void> {
-    const { transport } = this.#deps;
-    const resolved = await Promise.all(seeds.map((seed) => transport.resolve(seed)));
-    const ownHosts = new Set(transport.addresses().map(hostOf));
-    const addresses = [...resolved.flat(), ...seeds].map((address) => {
+  /** The seeds by their addresses and their names. Addresses of this machine become loopback
+   * addresses, because other machines may have the same addresses (172.17.0.1). */
+  #asMembersKnow(seeds: readonly Seed[]): readonly string[] {
+    const ownHosts = new Set(this.#deps.transport.addresses().map(hostOf));
+    const known = [
+      ...seeds.flatMap(({ addresses }) => addresses),
+      ...seeds.map(({ named }) => named),
+    ];
+    const addresses = known.map((address) => {
       if (!ownHosts.has(hostOf(address))) return address;
       return formatAddress({ host: '127.0.0.1', port: portOf(address) });
     });
-    this.#resolved = [...new Set(addresses)].slice(0, seedsMax);
+    return [...new Set(addresses)].slice(0, seedsMax);
   }
 
   /** The address at which this server reaches a linked server, as far as known. */

@@ -1,6 +1,7 @@
 /**
- * What a member does with greetings and knocks: it reports other clusters of its name, and
- * remembers the servers that wait to be let in. Anyone can send both, so both have limits.
+ * What a member does with greetings and knocks: it reports other clusters of its name, notices when
+ * such a cluster misses a member at this server's address, and remembers the servers that wait to
+ * be let in. Anyone can send both, so both have limits.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -17,25 +18,39 @@ const reportedMax = 8;
 const heardMax = 16;
 const heardMillis = 25_000;
 
-/** The servers with another secret that a member has heard of. */
+export interface StrangersDeps {
+  readonly clock: Pick<Clock, 'monotonicMillis'>;
+  readonly log: Log;
+  /** Whether a server of this name has proved that it is in another cluster of the same name. */
+  readonly isInOtherCluster: (name: string) => boolean;
+}
+
+/** The servers outside of its cluster that a member has heard of. */
 export class Strangers {
-  readonly #deps: { readonly clock: Pick<Clock, 'monotonicMillis'>; readonly log: Log };
+  readonly #deps: StrangersDeps;
   /** The first key of each other cluster that was reported. */
   readonly #reported = new Set<string>();
   /** The servers that wait or are members, by address, the longest silent first. */
   readonly #heard = new Map<string, Neighbour & { readonly atMillis: number }>();
+  /** When a member of another cluster has last knocked, monotonic milliseconds. */
+  #missedAtMillis = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: { readonly clock: Pick<Clock, 'monotonicMillis'>; readonly log: Log }) {
+  constructor(deps: StrangersDeps) {
     this.#deps = deps;
   }
 
   /** @param own the secret of this member */
   heard(neighbour: Neighbour, own: Keys): void {
-    const { address, greeting } = neighbour;
+    const { address, greeting, hasKnocked = false } = neighbour;
     this.#heard.delete(address);
+    // A member of this cluster knocks too, if its dial has failed in an unusual way.
+    const isOutsider = !canConnect(own, greeting) || this.#deps.isInOtherCluster(greeting.name);
+    if (hasKnocked && greeting.state === 'member' && isOutsider) {
+      this.#missedAtMillis = this.#deps.clock.monotonicMillis();
+    }
     // Clusters that can connect find each other by gossip (other-clusters.ts).
     if (canConnect(own, greeting)) return;
-    const isRival = greeting.state === 'member' && !own.isOpen;
+    const isRival = greeting.state === 'member' && (hasKnocked || !own.isOpen);
     if (!isRival && greeting.state !== 'waiting') return;
     this.#heard.set(address, { ...neighbour, atMillis: this.#deps.clock.monotonicMillis() });
     const [oldest = address] = this.#heard.keys();
@@ -50,6 +65,12 @@ export class Strangers {
     });
     const event = 'a cluster with another secret has the name of this one; they stay apart';
     this.#deps.log.warn({ address, todo }, event);
+  }
+
+  /** Whether another cluster of the same name has lately looked for a member at this server. The
+   * two are then no neighbours: clients that know the address may use either. */
+  get isMissed(): boolean {
+    return this.#deps.clock.monotonicMillis() - this.#missedAtMillis < heardMillis;
   }
 
   /** The servers that have lately said that they lack this cluster's secret, by address. */

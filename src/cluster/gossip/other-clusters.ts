@@ -140,6 +140,13 @@ export class OtherClusters {
     return this.#server(peer) !== undefined;
   }
 
+  /** Whether a server of this name is known to be in another cluster. */
+  hasServerNamed(name: string): boolean {
+    return this.#met
+      .values()
+      .some(({ servers }) => servers.values().some((one) => one.name === name));
+  }
+
   #server(peer: PeerId): MetServer | undefined {
     return [...this.#met.values()].find(({ servers }) => servers.has(peer))?.servers.get(peer);
   }

@@ -49,6 +49,8 @@ export interface SelfReportDeps extends BaseDeps {
    * @default not reported
    */
   readonly settings?: string | undefined;
+  /** Whether another cluster of the same name looks for a member at this server. @default no */
+  readonly isMissed?: () => boolean;
   /** Returns this server's replica; null: the server is in no cluster yet. */
   readonly replica: () => Reported | null;
 }
@@ -122,6 +124,7 @@ export class SelfReport {
       standbys: isLeading && hasLearners && term > 0 ? { term, ids } : null,
       stoppage: isLeading ? replica.stoppage : undefined,
       unhealthy: replica.membership.unhealthy(),
+      isMissed: this.#deps.isMissed?.() || undefined,
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,
       unlinkedVoters,

@@ -234,16 +234,15 @@ export class ClusterNode {
     const messaging = { ...world, gossip, roster: this.roster, meters: deps.meters };
     this.programs = new Hub(messageBytesMax, messaging);
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
-    const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
+    const resolve = (address: string) => transport.resolve(address);
+    const sources = options.seedSources ?? [];
+    const seeds = new Seeds(options.seeds, { sources, resolve, clock, log });
     this.seeds = seeds;
-    const rejectedAt = (server: ProbedServer): void => haltIfReplaced(this.#replica, server, peers);
-    // The knock tells a server that has lost its disk and its secret that a cluster misses it.
-    const foreignAt = (address: string): void => {
-      if (this.#replica === null) return;
-      void deps.secrets.greet(address, this.greeting).then((one) => one && this.heard(one));
-    };
+    const rejectedAt = (server: ProbedServer): void => this.#rejectedAt(server);
+    const foreignAt = (address: string): void => this.#knock(address);
     this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt, foreignAt });
-    this.strangers = new Strangers(deps);
+    const isInOtherCluster = (name: string): boolean => this.#others.hasServerNamed(name);
+    this.strangers = new Strangers({ clock, log, isInOtherCluster });
     const asReplica = (): ClusterReplica => this.#replica as ClusterReplica;
     this.#policy = new ActivePolicy(options.policy, () => asReplica().machine.policy());
     const searching = { ...world, gossip, seeds, prober: this.#prober, replica: asReplica };
@@ -253,7 +252,8 @@ export class ClusterNode {
     this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
     const { loopDelayMillis } = deps.gossip;
     const replica = (): ClusterReplica | null => this.#replica;
-    this.#report = new SelfReport({ ...deps, gossip, loopDelayMillis, replica });
+    const isMissed = (): boolean => this.strangers.isMissed;
+    this.#report = new SelfReport({ ...deps, gossip, loopDelayMillis, replica, isMissed });
     const serving = (): Outcome<ClusterReplica> => this.#serving();
     this.#changes = new ChangeNotifier({ clock, serving });
     this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
@@ -374,6 +374,21 @@ export class ClusterNode {
     if (state === 'member' && cluster !== clusterName && !takesClusterName) return;
     if (this.#formation === null) this.strangers.heard(neighbour, this.#deps.secrets.own());
     else this.#formation.heard(neighbour);
+  }
+
+  /** Handles a server whose handshake did not fit when this server dialled it. */
+  #rejectedAt(server: ProbedServer): void {
+    haltIfReplaced(this.#replica, server, this.#peers);
+    if (this.#replica === null || !this.#others.has(server.peer)) return;
+    // Neighbours that mDNS announces are dialled too, and nobody misses those.
+    if (this.#search.lost.addresses().includes(server.address)) this.#knock(server.address);
+  }
+
+  /** Tells whoever answers at an address that this cluster misses a member there. A server that has
+   * lost its disk then creates no cluster, or reports the one that it has created. */
+  #knock(address: string): void {
+    if (this.#replica === null) return;
+    void this.#deps.secrets.greet(address, this.greeting).then((one) => one && this.heard(one));
   }
 
   /** Replaces the tags in this server's gossip record. */

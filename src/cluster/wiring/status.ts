@@ -164,7 +164,21 @@ export function ownFindings(
     ...alarms.flatMap(([kind, summary, line]) =>
       line === null ? [] : findingOf(kind, 'alarm', [summary, line], [self.name]),
     ),
+    ...splitOf(members, gossip),
   ];
+}
+
+/** The finding that another cluster of the same name looks for a member where this one has one. */
+function splitOf(members: ObservedStatus['members'], gossip: RecordSource): readonly Finding[] {
+  const names = members
+    .filter(({ peerId, health }) => health === 'alive' && gossip.record(peerId)?.isMissed)
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+  const summary = `another cluster with this name misses ${names.join(' and ')}`;
+  const todo =
+    `clients may be using both. "quorate status" at ${names[0]} names the other cluster, and ` +
+    'says how to keep one. If you want two, run "quorate members remove" in the other one';
+  return [findingOf('split', 'alarm', advised(summary, todo), names)];
 }
 
 const outageTexts = {

@@ -103,8 +103,7 @@ export const rewordings: Readonly<Record<string, string>> = {
   'joined the cluster': 'This server has joined the cluster. It is member {memberId}.',
   'catching up': 'This server is catching up.',
   'caught up with the cluster': 'This server has caught up with the cluster.',
-  'creating a cluster together with others':
-    'This server is creating a cluster with others. It waits for {waitingFor}.',
+  'creating a cluster together with others': 'This server is creating a cluster with others.',
   'continuing to create a cluster':
     'This server continues to create a cluster. Its first members are {bootstrapMembers}.',
   'bootstrap record rejected': 'This server has rejected an offer to create a cluster.',

@@ -37,16 +37,21 @@ const noteSchema = v.object({
 /** A data directory, the name of its cluster, and the addresses of members on other machines. */
 export type Noted = v.InferOutput<typeof noteSchema>;
 
+type Spans = (clusterName: string, far: readonly PeerAddresses[]) => void;
+
 /** The note of one data directory. No method fails: a server runs without its note, and warns. */
 export class ClusterNote {
   readonly #data: string;
   readonly #log: Log;
+  readonly #spans: Spans;
   /** The arguments of the last `update`, as text. */
   #last = '';
   #writing: Promise<void> = Promise.resolve();
   #hasWarned = false;
 
-  constructor(data: string, log: Log) {
+  /** @param spans gets the members on other machines, whenever they may have changed */
+  constructor(data: string, log: Log, spans: Spans = () => {}) {
+    this.#spans = spans;
     this.#data = resolve(data);
     this.#log = log;
   }
@@ -76,6 +81,7 @@ export class ClusterNote {
   async #store(clusterName: string, others: readonly PeerAddresses[]): Promise<void> {
     const areNear = await Promise.all(others.map(isNear));
     const far = others.filter((_, at) => !areNear[at]);
+    this.#spans(clusterName, far);
     const addresses = far
       .filter((member) => member.addresses.length > 0)
       .slice(0, membersMax)

@@ -14,6 +14,7 @@ import type { ServerConfig } from '../settings/config.ts';
 import { hasPeers } from '../settings/seed-sources.ts';
 import { ClusterNote } from './cluster-note.ts';
 import { type Ask, offerNewCluster } from './new-cluster-offer.ts';
+import { safeCommandAdvice } from './safe-command.ts';
 
 export interface LostDataDeps {
   readonly log: Log;
@@ -33,7 +34,8 @@ export interface NotedStart {
 export async function heedNote(config: ServerConfig, deps: LostDataDeps): Promise<NotedStart> {
   const { data, expect, leader, restoreFrom, cluster } = config;
   // With `expect` the note is kept only for a later start without it, so a failure is no warning.
-  const note = new ClusterNote(data, expect === null ? deps.log : silentLog);
+  const noteLog = expect === null ? deps.log : silentLog;
+  const note = new ClusterNote(data, noteLog, safeCommandAdvice(config, deps.log));
   const asGiven = { config, note, hasLostData: false };
   if (expect !== null || leader || restoreFrom !== null || !(await isUnclaimed(data)))
     return asGiven;

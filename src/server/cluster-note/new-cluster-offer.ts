@@ -6,6 +6,7 @@
 import { connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { hostOf, portOf } from '../../base/encoding/addresses.ts';
+import { socketLookup } from '../../transport/network/names.ts';
 
 /** How long a member may take to accept a connection, and the pause before the next attempt,
  * milliseconds. */
@@ -34,7 +35,9 @@ export async function offerNewCluster(addresses: readonly string[], ask: Ask): P
 
 /** Whether anything accepts a connection at this address. */
 export function isListening(address: string): Promise<boolean> {
-  const socket = connect({ host: hostOf(address), port: portOf(address), timeout: dialMillis });
+  const lookup = socketLookup(AbortSignal.timeout(dialMillis));
+  const place = { host: hostOf(address), port: portOf(address) };
+  const socket = connect({ ...place, lookup, autoSelectFamily: true, timeout: dialMillis });
   return new Promise<boolean>((resolve) => {
     const no = (): void => resolve(false);
     socket.once('connect', () => resolve(true));

@@ -21,6 +21,7 @@ import { Seeds } from '../../cluster/discovery/seeds.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import type { Membership } from '../../raft/types.ts';
 import { generatePeerKey } from '../../transport/libp2p/peer-key.ts';
+import { resolveAddress } from '../../transport/network/addresses.ts';
 import { statusOf } from '../remote-status.ts';
 import type { ServerConfig } from '../settings/config.ts';
 import { seedSources } from '../settings/seed-sources.ts';
@@ -94,7 +95,7 @@ async function firstAnswer(
   while (!giveUp.aborted) {
     seeds.refresh();
     const { addresses } = seeds;
-    const errors = new Set<string>();
+    const errors = new Set(seeds.all.flatMap(({ problem }) => problem ?? []));
     for (const address of addresses) {
       const status = await ask(address, giveUp).catch((error: Error) => {
         errors.add(error.message);
@@ -163,7 +164,10 @@ export async function repairDirectory(
   if (!config.repair || directory.identity.restored !== undefined) return false;
   const { membership } = directory;
   const sources = seedSources(config);
-  const seeds = new Seeds(seedsOf(config, directory, []), { sources, clock: nodeClock, log });
+  const lookups = new AbortController();
+  const resolve = (address: string) => resolveAddress(address, lookups.signal);
+  const seedDeps = { sources, resolve, clock: nodeClock, log };
+  const seeds = new Seeds(seedsOf(config, directory, []), seedDeps);
   const deps = {
     clock: nodeClock,
     log,
@@ -175,7 +179,10 @@ export async function repairDirectory(
       if (membership !== null) await directory.setAside(membership, { privateKey, giveUp });
     },
   };
-  return await setAsideIfClusterWorks(error, membership, deps, giveUp).finally(() => seeds.stop());
+  return await setAsideIfClusterWorks(error, membership, deps, giveUp).finally(() => {
+    seeds.stop();
+    lookups.abort();
+  });
 }
 
 /** The addresses at which an evicted or damaged server looks for its cluster. They include its

@@ -5,7 +5,6 @@
 
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { lookup } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { isIP } from 'node:net';
@@ -24,6 +23,7 @@ import {
   memoryBytesAdvised,
 } from '../../server/settings/memory-budget.ts';
 import { spaceOf } from '../../storage/disk/node-disk.ts';
+import { lookUp } from '../../transport/network/names.ts';
 import { type Finding, finding } from './finding.ts';
 import { probeMulticast } from './multicast.ts';
 
@@ -129,7 +129,7 @@ export async function checkNames(addresses: readonly string[]): Promise<readonly
 }
 
 async function checkName(name: string): Promise<Finding> {
-  const found = await lookup(name, { all: true }).catch(() => []);
+  const found = await lookUp(name, new AbortController().signal).catch(() => []);
   const hosts = found.map(({ address }) => address);
   if (hosts.length === 0) {
     const message = `the name ${name} has no address: correct it, or add it to DNS or /etc/hosts`;

@@ -111,6 +111,8 @@ export const memberRecord = v.object({
   /** Why the server, as leader, takes no writes: its data has reached a `limit`, or its commits
    * have `stalled`. @default it takes writes, or does not lead */
   stoppage: v.optional(v.picklist(['limit', 'stalled'])),
+  /** Whether another cluster of the same name looks for a member at the server. @default no */
+  isMissed: v.optional(v.boolean()),
   /** The latest hash of the server's state, to compare with other members; null: none was computed
    * since the server started. */
   stateHash: v.nullish(stateHash, null),

@@ -5,10 +5,11 @@
  */
 
 import { isIP } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
+import { formatAddress, hostOf, parseAddress, portOf } from '../../base/encoding/addresses.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
-import { lookUp } from './names.ts';
+import { askSystem, lookUp, slowLookupMillis } from './names.ts';
 import { plainHost } from './socket-path.ts';
 
 /** A numeric host and a port as a TCP multiaddr. */
@@ -25,13 +26,22 @@ export function fromMultiaddr(address: Multiaddr): string | null {
 }
 
 /**
- * The IPv4 and IPv6 addresses of a host, in the resolver's order.
+ * The IPv4 and IPv6 addresses of a host.
  * @throws QuorateError NOT_FOUND with one line if the name does not resolve.
  */
-export async function resolveHost(host: string): Promise<readonly string[]> {
+export function resolveHost(host: string, signal: AbortSignal): Promise<readonly string[]> {
+  return hostsOf(host, () => lookUp(host, signal));
+}
+
+/** As `resolveHost`, for a host to listen on. The system's order says which address is meant. */
+export function resolveOwnHost(host: string): Promise<readonly string[]> {
+  return hostsOf(host, askSystem);
+}
+
+async function hostsOf(host: string, ask: typeof askSystem): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
   try {
-    const found = await lookUp(host);
+    const found = await ask(host);
     return [...new Set(found.map((entry) => entry.address))];
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? 'unknown';
@@ -40,21 +50,31 @@ export async function resolveHost(host: string): Promise<readonly string[]> {
 }
 
 /**
- * Resolves addresses for a dial, and omits those that do not resolve.
- * @throws QuorateError of the first one if none resolves.
+ * The numeric addresses that `host:port` stands for.
+ * @throws QuorateError with one line if it is no address, or its name does not resolve.
  */
-export async function resolveAddresses(addresses: readonly string[]): Promise<Multiaddr[]> {
-  const settled = await Promise.allSettled(addresses.map(resolveAddress));
-  const found = settled.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
-  if (found.length > 0) return found;
-  const failure = settled.find((result) => result.status === 'rejected');
-  throw failure === undefined ? invalidInput('there is no address to dial') : failure.reason;
-}
-
-async function resolveAddress(address: string): Promise<Multiaddr[]> {
+export async function resolveAddress(address: string, signal: AbortSignal): Promise<string[]> {
   const parsed = parseAddress(address);
   if (!parsed.ok) throw invalidInput(parsed.error);
   const { host, port } = parsed.address;
   if (port === 0) throw invalidInput(`"${address}" has no port to dial`);
-  return (await resolveHost(host)).map((found) => toMultiaddr(found, port));
+  const hosts = await resolveHost(host, signal);
+  return hosts.map((found) => formatAddress({ host: plainHost(found), port }));
+}
+
+/**
+ * Resolves the addresses of one server for a dial, and omits those that do not resolve. Once there
+ * is an address to dial, a slow lookup is left to the next dial.
+ * @throws QuorateError of the first one if none resolves.
+ */
+export async function resolveAddresses(
+  addresses: readonly string[],
+  signal: AbortSignal,
+): Promise<Multiaddr[]> {
+  if (addresses.length === 0) throw invalidInput('there is no address to dial');
+  const lookups = addresses.map((address) => resolveAddress(address, signal));
+  await Promise.any(lookups).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+  const late = pause(slowLookupMillis, [], { ref: false });
+  const found = await Promise.all(lookups.map((one) => Promise.race([one.catch(() => []), late])));
+  return found.flat().map((address) => toMultiaddr(hostOf(address), portOf(address)));
 }

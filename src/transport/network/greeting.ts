@@ -75,7 +75,7 @@ function parseBy<Schema extends v.GenericSchema>(schema: Schema, text: string) {
  */
 export function greet(address: Address, signal: AbortSignal, accepted = () => {}, knock?: Knock) {
   return new Promise<GreetingAnswer>((resolve, reject) => {
-    const options = { ...address, lookup: socketLookup, autoSelectFamily: true };
+    const options = { ...address, lookup: socketLookup(signal), autoSelectFamily: true };
     const socket = createConnection(options);
     // As in client-dialer.ts, only a caller that waits keeps the process alive.
     socket.unref();

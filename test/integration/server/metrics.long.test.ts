@@ -229,7 +229,7 @@ test('a founder that waits for others to start is ready, or nobody would start t
   assert.is(code, 200, line);
   assert.match(
     line,
-    /^ready to be found by others: waits for 2 more servers \(1 of 3 bootstrap members found/,
+    /^ready to be found by others: waits for more of its peers.* \(0 of 2 are known to be empty/,
   );
   // Anyone who has met a cluster waits for something else.
   const other = {

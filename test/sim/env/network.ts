@@ -85,6 +85,8 @@ const silenceMillis = { peer: 1000, client: 15_000 } as const;
 
 /** The simulated network. */
 export class Network {
+  /** What DNS answers for `name:port`. Any other address stands for itself. */
+  readonly names = new Map<string, readonly string[] | 'hangs'>();
   readonly habits: NetworkHabits;
   readonly #scheduler: Scheduler;
   readonly #rng: Rng;

@@ -260,7 +260,10 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
   }
 
   async resolve(address: string): Promise<readonly string[]> {
-    return [address];
+    const found = this.network.names.get(address) ?? [address];
+    if (found === 'hangs') await new Promise<void>((late) => this.process.after(10_000, late));
+    else if (found.length > 0) return found;
+    throw new QuorateError('NOT_FOUND', `the name of ${address} does not resolve`);
   }
 
   isLinked(peer: PeerId): boolean {

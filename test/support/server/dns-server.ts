@@ -1,6 +1,7 @@
 /**
- * A small DNS server on loopback that answers questions for SRV records. Node takes its name
- * servers from the system, so use-dns-server.mjs leads the resolvers of a process here.
+ * A small DNS server on loopback that answers questions for SRV records and IPv4 addresses. Node
+ * takes its name servers from the system, so use-dns-server.mjs leads the resolvers of a process
+ * here.
  */
 
 import { createSocket } from 'node:dgram';
@@ -9,7 +10,7 @@ import { createRequire } from 'node:module';
 
 interface Query {
   readonly id: number;
-  readonly questions: readonly [{ readonly name: string }];
+  readonly questions: readonly [{ readonly name: string; readonly type: string }];
 }
 
 /** The parser that mDNS uses. */
@@ -27,15 +28,21 @@ export const redirection = new URL('./use-dns-server.mjs', import.meta.url).href
 export class DnsServer {
   /** The records of each name, as `target:port`. */
   readonly records = new Map<string, readonly string[]>();
+  /** The IPv4 addresses of each name. */
+  readonly addresses = new Map<string, readonly string[]>();
   isSilent = false;
+  /** Whether the questions for a name get no answer. */
+  ignores = (_name: string): boolean => false;
   readonly socket = createSocket('udp4');
 
-  static async start(): Promise<DnsServer> {
+  static async start(ownPort = 0): Promise<DnsServer> {
     const server = new DnsServer();
     server.socket.on('message', (bytes, { port, address }) => {
-      if (!server.isSilent) server.socket.send(server.#answer(bytes), port, address);
+      const query = packets.decode(bytes);
+      if (server.isSilent || server.ignores(query.questions[0].name)) return;
+      server.socket.send(server.#answer(query), port, address);
     });
-    await once(server.socket.bind(0, '127.0.0.1'), 'listening');
+    await once(server.socket.bind(ownPort, '127.0.0.1'), 'listening');
     return server;
   }
 
@@ -47,11 +54,11 @@ export class DnsServer {
     };
   }
 
-  #answer(bytes: Buffer): Buffer {
-    const { id, questions } = packets.decode(bytes);
-    const [{ name }] = questions;
-    const records = this.records.get(name.toLowerCase());
-    const answers = (records ?? []).map((record) => {
+  #answer({ id, questions }: Query): Buffer {
+    const [{ name, type }] = questions;
+    const records = (type === 'SRV' ? this.records : this.addresses).get(name.toLowerCase());
+    const answers = (type === 'AAAA' ? [] : (records ?? [])).map((record) => {
+      if (type === 'A') return { type, name, data: record };
       const [target, port] = record.split(':');
       return { type: 'SRV', name, data: { target, port: Number(port) } };
     });

@@ -153,4 +153,27 @@ for (const [listen, flags, isOther] of peerRows) {
   });
 }
 
+// [the flags of a server, the command that it logs once it has members on other machines]
+const commandRows: readonly (readonly [RawConfig, string | null])[] = [
+  [{}, `make run-server SERVER_ID=server1 CLUSTER=orders PEERS=${far}`],
+  [{ leader: true, peers: far }, `make run-server SERVER_ID=server1 CLUSTER=orders PEERS=${far}`],
+  [{ peers: far }, null],
+  [{ expect: 3 }, null],
+];
+
+test('a server that could create a second cluster logs a safe command, once', async () => {
+  for (const [flags, command] of commandRows) {
+    const commands: unknown[] = [];
+    const info: Log['info'] = (fields) => void commands.push(fields['command']);
+    const { note } = await heedNote(configOf(flags), { log: { ...silentLog, info } });
+    const near = { peerId: 'near', addresses: ['127.0.0.1:5556'] };
+    const distant = { peerId: 'distant', addresses: [far] };
+    for (const others of [[near], [near, distant], [distant]]) {
+      note.update('orders', others);
+      await note.written();
+    }
+    assert.equal(commands, command === null ? [] : [command]);
+  }
+});
+
 test.run();

@@ -18,6 +18,8 @@ import { within } from '../../support/transport/transport-world.ts';
 
 const test = suite('small parts of the transport');
 
+const never = new AbortController().signal;
+
 test('a key always gives the same peer id, and another key another', async () => {
   const [one, two] = [await generatePeerKey(), await generatePeerKey()];
   assert.is(peerIdOfKey(one), peerIdOfKey(Uint8Array.from(one)));
@@ -54,17 +56,17 @@ test('what takes a socket fits into those that there are, and leaves some for ot
 });
 
 test('names are resolved to every family, numbers are left alone', async () => {
-  assert.equal(await resolveHost('192.0.2.7'), ['192.0.2.7']);
-  assert.equal(await resolveHost('2001:db8::1'), ['2001:db8::1']);
-  assert.ok((await resolveHost('localhost')).includes('127.0.0.1'));
-  const found = await resolveAddresses(['[2001:db8::1]:7', '192.0.2.7:8']);
+  assert.equal(await resolveHost('192.0.2.7', never), ['192.0.2.7']);
+  assert.equal(await resolveHost('2001:db8::1', never), ['2001:db8::1']);
+  assert.ok((await resolveHost('localhost', never)).includes('127.0.0.1'));
+  const found = await resolveAddresses(['[2001:db8::1]:7', '192.0.2.7:8'], never);
   assert.equal(found.map(String), ['/ip6/2001:db8::1/tcp/7', '/ip4/192.0.2.7/tcp/8']);
 });
 
 test('an address that cannot be dialled reports it in one line', async () => {
   for (const address of ['host', 'host:0', 'host:99999', '', 'a:b:c:1']) {
     try {
-      await within(resolveAddresses([address]), 'a rejection');
+      await within(resolveAddresses([address], never), 'a rejection');
       assert.unreachable(address);
     } catch (error) {
       assert.match((error as Error).message, /address|port/);
@@ -74,7 +76,7 @@ test('an address that cannot be dialled reports it in one line', async () => {
 });
 
 test('one bad address among good ones is skipped', async () => {
-  const found = await resolveAddresses(['nonsense', '192.0.2.7:8']);
+  const found = await resolveAddresses(['nonsense', '192.0.2.7:8'], never);
   assert.equal(found.map(String), ['/ip4/192.0.2.7/tcp/8']);
 });
 

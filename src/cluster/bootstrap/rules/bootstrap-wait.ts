@@ -71,7 +71,8 @@ function missingBootstrapMembers(waiting: Waiting): string {
     if (clusterId !== null) continue;
     isSigning ||= sighting?.isSigned === true;
     if (sighting === undefined) {
-      if (silent.has(peerId)) errors.push(`${name} is slow, or was started without EXPECT`);
+      if (silent.has(peerId))
+        errors.push(`${name} waits for its peers, is slow, or was started without EXPECT`);
     } else if (sighting.named !== undefined) {
       errors.push(`${name} was started without EXPECT`);
     } else if (sighting.expect !== expect) {

@@ -250,7 +250,7 @@ export class Bootstrap {
     const { bootstrapMembers } = record;
     const { name } = this.#self;
     if (record.clusterName !== clusterName) return `${name} is for cluster "${clusterName}"`;
-    if (expect === null) return `${name} was started without EXPECT`;
+    if (expect === null) return `${name} waits for its peers, or was started without EXPECT`;
     const peerIds = bootstrapMembers.map(({ peerId }) => peerId);
     if (!this.named.every((peerId) => peerIds.includes(peerId))) return `${name} has other PEERS`;
     if (expect !== bootstrapMembers.length) return `${name} was started with EXPECT=${expect}`;

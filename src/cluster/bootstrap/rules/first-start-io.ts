@@ -26,7 +26,12 @@ export interface Sighting {
   /** `named`: this server dials the address. `network`: mDNS has announced the server, or it has a
    * link. `knock`: the server has dialled this one, and could not connect. */
   readonly source: 'named' | 'network' | 'knock';
+  /** A host name that has not resolved has a sighting too, with the name as its address. */
   address: string;
+  /** The entries of PEERS that stand for this address: host names, or the address itself. */
+  namedAs?: readonly string[];
+  /** Whether a named address comes from another server or from mDNS, and so is no seed. */
+  isLearned?: boolean;
   /** Of a named server: when its cluster was first seen. Otherwise: since when it is silent. */
   sinceMillis: number;
   /** Its last greeting, and when that came. Null: it was asked, and has sent none. */
@@ -60,9 +65,11 @@ export interface View {
   /** The ids of the keys of all secrets that the account keeps. */
   readonly keptKeys: readonly string[];
   readonly hasPeers: boolean;
-  /** The number of addresses in PEERS, and whether DNS or a command may know more. */
+  /** The number of entries in PEERS, and whether SRV records or a command may know more. */
   readonly seedCount: number;
   readonly isSourceFailing: boolean;
+  /** Whether such a source has never given an address. */
+  readonly isSourceMute: boolean;
   readonly hasSigned: boolean;
   readonly sightings: readonly Sighting[];
   readonly nowMillis: number;
@@ -86,6 +93,7 @@ export type Reason =
   | (typeof operatorReasons)[number]
   | 'listening'
   | 'peers'
+  | 'seeds'
   | 'ahead'
   | 'heardOf'
   | 'otherSecret'

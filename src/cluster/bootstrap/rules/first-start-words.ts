@@ -3,9 +3,10 @@
  * continues "this server waits for".
  */
 
+import { hostOf } from '../../../base/encoding/addresses.ts';
 import { chooseCluster } from '../../../proto/client/cluster-advice.ts';
-import { areAllEmpty } from './first-start.ts';
 import type { Reason, Sighting, View, Wait } from './first-start-io.ts';
+import { countSeeds, hasNameOfSeveral, isEmpty, seedsIn } from './seed-count.ts';
 
 /** The setting that creates a cluster, as each way to start a server spells it. */
 const leaderSetting = '--leader (make: LEADER=1; in a program: leader: true)';
@@ -24,6 +25,7 @@ export interface Context extends View {
 const words: Record<Reason, (wait: Wait, context: Context) => string> = {
   listening: () => 'a cluster to join; if there is none, it creates one',
   peers: (_, context) => peersLine(context),
+  seeds: (_, context) => seedsLine(context),
   restored: (_, { runner }) => `${runner}`,
   ahead: ({ about }) => `the cluster that ${who(about)} is about to start; ${createInsteadAdvice}`,
   heardOf: ({ about }, context) =>
@@ -71,9 +73,17 @@ function decision(why: string, { clusters }: Wait, { intent }: View): string {
   return `a decision: ${why}. ${chooseCluster(clusters)}${create}`;
 }
 
+/** The address of a sighting, after the name by which the operator knows it. */
+export function placeOf({ namedAs, address }: Sighting): string {
+  const [name = address] = namedAs ?? [];
+  return name === address ? address : `${name} (${hostOf(address)})`;
+}
+
 /** What the last dial or request has found at each address, one line each. */
 export function findings(sightings: readonly Sighting[]): readonly string[] {
-  return sightings.flatMap(({ address, dial, problem, handshake }) => {
+  return sightings.flatMap((one) => {
+    const { dial, problem, handshake } = one;
+    const address = placeOf(one);
     if (problem !== undefined) return `${address}: ${problem}`;
     if (dial === undefined || handshake === undefined) return [];
     const { name, clusterId, restored } = handshake;
@@ -93,16 +103,30 @@ const afterPeers: Partial<Record<View['intent']['kind'], string>> = {
     'lost too, name its backups, or delete the file of the order',
 };
 
+function seedsLine({ sightings }: Context): string {
+  const { empty, all } = countSeeds(sightings);
+  if (all === 0) return 'the addresses of its peers';
+  const missing = seedsIn(sightings)
+    .filter((seed) => !isEmpty(seed))
+    .map((seed) => findings([seed])[0] ?? `${placeOf(seed)}: no answer yet`);
+  const counts = `${empty} of ${all} are known to be empty`;
+  const head = `more of its peers, which may have a cluster (${counts})`;
+  const rule =
+    'it creates a cluster only when more than half of them are, so start them, or remove those ' +
+    'that do not exist from --peers (make: PEERS)';
+  return [head, ...missing, rule].join('; ');
+}
+
 function peersLine(context: Context): string {
   const { intent, sightings, runner, hasPeers } = context;
   // The signing names the empty servers itself, and after a signature no other address matters.
-  const others = sightings.filter((one) => one.dial !== 'accepted' || !areAllEmpty([one]));
+  const others = sightings.filter((one) => one.dial !== 'accepted' || !isEmpty(one));
   if (runner !== null) return [runner, ...findings(context.hasSigned ? [] : others)].join('; ');
   const named = sightings.filter(({ source }) => source === 'named');
   const found = findings(sightings);
   let line = `a cluster to join (${found.join('; ')})`;
   if (found.length === 0) {
-    const addresses = named.map(({ address }) => address).join(', ');
+    const addresses = named.map(placeOf).join(', ');
     const byMdns = 'a server of the cluster to be found by mDNS; without mDNS, give --peers';
     const nobody = intent.kind === 'alone' ? 'a cluster to join' : byMdns;
     line = addresses
@@ -114,8 +138,10 @@ function peersLine(context: Context): string {
   const after = afterPeers[intent.kind];
   if (after)
     return intent.kind === 'leader' && context.isSourceFailing ? line : `${line}; ${after}`;
-  if (named.length === 0 || !areAllEmpty(named)) return line;
-  const or = ', or give each its own --id and all the same --peers (make: SERVER_ID, PEERS)';
+  if (named.length === 0 || !named.every(isEmpty)) return line;
+  const or = hasNameOfSeveral(named)
+    ? ', or start all with --expect (make: EXPECT), because a name may not list all of its servers'
+    : ', or give each its own --id and all the same --peers (make: SERVER_ID, PEERS)';
   return (
     `${line}; all its peers are empty and wait: if no cluster exists yet, start one server with ` +
     `${leaderSetting}${intent.expect === 'peers' ? or : ''}`

@@ -5,12 +5,14 @@
  *
  * Invariants: a server that has heard of a cluster which may be its own creates none. Of two
  * servers that have heard each other, at most one creates a cluster. A greeting never lets a server
- * create a cluster that it would not create in silence.
+ * create a cluster that it would not create in silence. A server signs for a new cluster only when
+ * more than half of its seeds are known to be empty.
  */
 
 import { clusterRelations } from '../../../transport/messages/discovery-answers.ts';
 import { canConnect, type Greeting } from '../../../transport/messages/greeting.ts';
 import type { FoundCluster, Reason, Sighting, Step, View } from './first-start-io.ts';
+import { countSeeds, hasNameOfSeveral, isEmpty, seedsIn } from './seed-count.ts';
 
 /** How long a server listens before it creates a cluster, milliseconds. mDNS asks five times in
  * this time, and members dial the address of a lost member twice. */
@@ -43,7 +45,8 @@ export function nextStep(view: View): Step {
   const proven = intent.kind === 'restored' ? wait('restored') : provenStep(view);
   if (proven.kind === 'join' && membersOf(proven.cluster, sightings).length > 0) return proven;
   const step = renaming(view) ?? secretStep(view) ?? proven;
-  return step.kind === 'create' || step.kind === 'sign' ? (objection(view) ?? step) : step;
+  if (step.kind !== 'create' && step.kind !== 'sign') return step;
+  return objection(view) ?? (mayHideCluster(view) ? wait('seeds') : step);
 }
 
 function wait(reason: Reason, about?: Sighting, clusters: readonly FoundCluster[] = []): Step {
@@ -100,7 +103,8 @@ function withoutCluster(
     return mute && others.length === 0 ? wait('heardOf', mute) : { kind: 'create', others };
   }
   if (intent.kind === 'together') {
-    return hasCount(intent.expect) || (hasLooked && areAllEmpty(named)) ? signing(view) : null;
+    const areAllKnown = hasLooked && named.every(isEmpty) && !hasNameOfSeveral(named);
+    return hasCount(intent.expect) || areAllKnown ? signing(view) : null;
   }
   const isRestored = named.some(
     ({ dial, handshake }) => dial === 'accepted' && handshake?.restored,
@@ -134,12 +138,12 @@ function isAwaited(one: Sighting, { intent, nowMillis, listenedMillis }: View): 
   return nowMillis - one.sinceMillis < silenceMillis[one.isLinked ? 'linked' : 'unlinked'];
 }
 
-/** Whether an empty server answers at each address. Any other address may lead to a cluster. */
-export function areAllEmpty(named: readonly Sighting[]): boolean {
-  return named.every(({ dial, handshake }) => {
-    const isEmpty = handshake?.clusterId === null && handshake.restored === undefined;
-    return dial === 'ownKey' || (dial === 'accepted' && isEmpty);
-  });
+/** Whether the seeds that have not answered as empty servers may be the majority of a cluster. A
+ * server with EXPECT would otherwise create a second cluster with other new servers. */
+function mayHideCluster({ intent, hasPeers, isSourceMute, sightings }: View): boolean {
+  if (!hasPeers || !hasCount(intent.expect) || intent.kind !== 'together') return false;
+  const { empty, all, isPending } = countSeeds(sightings);
+  return isPending || 2 * empty <= all + Number(isSourceMute);
 }
 
 function signing({ intent: { expect }, sightings, seedCount }: View): Step {
@@ -148,7 +152,10 @@ function signing({ intent: { expect }, sightings, seedCount }: View): Step {
   if (expect !== 'peers') return { kind: 'sign', expect };
   const others = sightings.filter(({ dial }) => dial === 'accepted');
   const named = [...Map.groupBy(others, ({ peer }) => peer ?? '')].map(([peerId, at]) => {
-    return { peerId, addresses: at.map(({ address }) => address) };
+    return {
+      peerId,
+      addresses: [...new Set(at.flatMap(({ namedAs, address }) => namedAs ?? address))],
+    };
   });
   if (named.length === 0) return { kind: 'sign', expect: null };
   return { kind: 'sign', expect: named.length + 1, named };
@@ -272,14 +279,14 @@ function aheadOf(view: View, state: 'searching' | 'restored'): Heard | undefined
 
 /** The state that a server greets with, unless it waits for its operator. */
 export function greetingState(view: View): Greeting['state'] {
-  const { intent, self, seedCount, sightings } = view;
+  const { intent, self, sightings } = view;
   if (intent.kind === 'alone' || intent.kind === 'leader') return 'searching';
   if (intent.kind === 'restored') return self.isOpen || self.keys[0] ? 'member' : 'restored';
   if (intent.kind !== 'together' || !self.findsSecret) return 'waiting';
   const states = heardBy(view).map(({ greeting }) => greeting.state);
   const areEmpty = states.every((state) => state === 'waiting' || state === 'gathering');
-  const greeted = sightings.filter(({ source, greeting }) => source === 'named' && greeting);
-  const hasAllPeers = states.length > 0 && areEmpty && greeted.length === seedCount;
+  const haveAllGreeted = seedsIn(sightings).every(({ greeting }) => greeting);
+  const hasAllPeers = states.length > 0 && areEmpty && haveAllGreeted;
   return hasCount(intent.expect) || hasAllPeers ? 'gathering' : 'waiting';
 }
 

@@ -32,7 +32,7 @@ export function namedSet(
 
 /**
  * Whether an address leads two servers to different servers. Such an address is a load balancer, or
- * a name with several DNS records. It hides further servers, which could make a second set.
+ * a name that DNS answers in turns. It hides further servers, which could make a second set.
  */
 export function shareAnAddress(one: Naming['named'], other: Naming['named']): boolean {
   return one.some(({ peerId, addresses }) =>

@@ -45,7 +45,7 @@ test('the last of three makes a cluster; the same command joins, restarts, repla
   try {
     await servers.start(one);
     await servers.start(two);
-    const waits = /^one more server \(2 of 3 bootstrap members found: server1, server2\)/;
+    const waits = /^more of its peers.* \(1 of 3 are known to be empty\)/;
     await one.says('not in a cluster yet; still looking', {
       where: ({ waitingFor }) => waits.test(String(waitingFor)),
     });

@@ -140,7 +140,7 @@ testAlone('the command for three machines starts a server that waits for the oth
   await run(clone, secret);
   environment['COMMAND'] = start;
   const server = startOnTerminal(`unshare ${alone.join(' ')} sh -c "$COMMAND"`);
-  await server.says('1 of 3 bootstrap members found: server1');
+  await server.says('more of its peers, which may have a cluster (0 of 3 are known to be empty)');
   server.type(ctrlC);
   await within(10_000, 'the end', server.ended);
 });

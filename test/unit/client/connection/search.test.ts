@@ -7,7 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../../src/base/errors.ts';
 import { Rng } from '../../../../src/base/rng.ts';
-import { Search, Targets } from '../../../../src/client/connection/search.ts';
+import { Search } from '../../../../src/client/connection/search.ts';
+import { Targets } from '../../../../src/client/connection/targets.ts';
 import { three } from '../../../support/client/world.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
@@ -15,8 +16,11 @@ import { FakeClock } from '../../../support/fake-clock.ts';
  * it is accepted, and answered so many milliseconds later. */
 type Fate = 'rejected' | 'foreign' | 'rejects' | 'ignored' | number;
 
+/** What the names of targets stand for. Each other target is one server. */
+type Names = Record<string, readonly string[] | 'hangs'>;
+
 /** A search among three servers that writes down what it does. */
-function searching(fates: Readonly<Record<string, Fate>>) {
+function searching(fates: Readonly<Record<string, Fate>>, names: Names = {}) {
   const clock = new FakeClock();
   const reported: string[] = [];
   const report = (what: string): void => void reported.push(`${clock.monotonicMillis()} ${what}`);
@@ -38,6 +42,10 @@ function searching(fates: Readonly<Record<string, Fate>>) {
       if (signal.aborted) throw new Error('aborted');
       found.address = address;
       search.end();
+    },
+    resolve: async (address) => {
+      const addresses = names[address] ?? ['192.0.2.1:1'];
+      return addresses === 'hangs' ? new Promise(() => {}) : addresses;
     },
     failed: () => {},
     rejected: ({ message }) => report(message),
@@ -138,6 +146,42 @@ test('a rejected secret is reported once every server has failed, and not before
     search.end();
     assert.is(reported.includes('0 another secret'), isReported);
   }
+});
+
+const several = ['10.0.0.1:1', '10.0.0.2:1', '10.0.0.3:1'];
+
+test('each address of a name is a target, so one bad server hides no other', async () => {
+  const fates = { '10.0.0.1:1': 'foreign', '10.0.0.2:1': 60_000, '10.0.0.3:1': 1 } as const;
+  const { clock, search, reported, found } = searching(fates, { 'a:1': several });
+  search.begin();
+  await clock.elapse(5000);
+  assert.is(found.address, '10.0.0.3:1');
+  assert.not.match(reported.join(), 'dial a:1');
+});
+
+test('a name is looked up again in each round', async () => {
+  const down = Object.fromEntries([...several, ...three].map((one) => [one, 'rejected'] as const));
+  const names = { 'a:1': several };
+  const { clock, search, found } = searching({ ...down, '10.0.0.9:1': 1 }, names);
+  search.begin();
+  await clock.elapse(3000);
+  names['a:1'] = ['10.0.0.1:1', '10.0.0.9:1'];
+  await clock.elapse(3000);
+  assert.is(found.address, '10.0.0.9:1');
+});
+
+test('a name with one address of each IP version is dialled as one server', async () => {
+  const { clock, search, found } = searching({ 'a:1': 1 }, { 'a:1': ['[::1]:1', '127.0.0.1:1'] });
+  search.begin();
+  await clock.elapse(100);
+  assert.is(found.address, 'a:1');
+});
+
+test('names whose lookups hang hide no other target', async () => {
+  const { clock, search, found } = searching({ 'c:1': 1 }, { 'a:1': 'hangs', 'b:1': 'hangs' });
+  search.begin();
+  await clock.elapse(1100);
+  assert.is(found.address, 'c:1');
 });
 
 test.run();

@@ -327,14 +327,23 @@ test('a neighbour that mDNS brings is no founder beside PEERS, though it wants t
 });
 
 test('two of three wait, and say for whom', async () => {
-  const world = new World({ a: 'bc', b: 'ac' });
+  const world = new World({ a: 'b', b: 'a' });
   await world.start();
   await world.clock.elapse(10_000);
   for (const { formation, place } of world.hosts) {
     assert.is(place, null);
-    assert.is(
-      formation?.waitingFor(),
-      'one more server (2 of 3 bootstrap members found: a, b); c:1: connection refused',
+    assert.is(formation?.waitingFor(), 'one more server (2 of 3 bootstrap members found: a, b)');
+  }
+});
+
+test('a server that has heard only half of its seeds names the others', async () => {
+  const world = new World({ a: 'bc', b: 'ac' });
+  await world.start();
+  await world.clock.elapse(10_000);
+  for (const { formation } of world.hosts) {
+    assert.match(
+      String(formation?.waitingFor()),
+      '(1 of 2 are known to be empty); c:1: connection',
     );
   }
 });

@@ -293,7 +293,10 @@ test('what it waits for, in words', () => {
   assert.is(bench.word, 'one more server (2 of 3 bootstrap members found: a, b)');
   bench.sees(c);
   bench.pass(1000);
-  assert.match(bench.word, /^one more server \(.*\); c is slow, or was started without EXPECT$/);
+  assert.match(
+    bench.word,
+    /^one more server \(.*\); c waits for its peers, is slow, or was started without EXPECT$/,
+  );
   bench.hears(c, [], { expect: 5 });
   assert.match(bench.word, /; c was started with EXPECT=5, this server with 3$/);
   bench.hears(c, []);

@@ -112,7 +112,13 @@ function viewOf(texts: readonly string[], { secret = '', view, ...facts }: Setup
     intent: intentWith({ peers: seedCount > 0 ? 'fixed' : 'none', ...facts }),
     self: { name: 'm', peerId: '5', clusterName: handshake.clusterName, ...own },
     ...{ keptKeys: ['k1', 'k2'], hasPeers: seedCount > 0, seedCount, sightings, nowMillis },
-    ...{ isSourceFailing: false, hasSigned: false, listenedMillis: nowMillis, ...view },
+    ...{
+      isSourceFailing: false,
+      isSourceMute: false,
+      hasSigned: false,
+      listenedMillis: nowMillis,
+      ...view,
+    },
   };
 }
 
@@ -126,6 +132,7 @@ function textOf(step: Step): string {
 }
 
 const [leader, three, given] = [{ leader: true }, { expect: 3 }, { secret: 'given' }];
+const expecting = { ...three, ...given };
 const [loopback, restored] = [{ secret: 'open' }, { directory: 'restored' } as const];
 
 const rows: readonly (readonly [why: string, sightings: string, step: string, setup?: Setup])[] = [
@@ -166,6 +173,17 @@ const rows: readonly (readonly [why: string, sightings: string, step: string, se
     'a>own',
     'sign 3',
     { ...three, view: { hasSigned: true } },
+  ],
+  ['most of its seeds are empty', 'm>itself, a>empty, b>dead', 'sign 3', expecting],
+  ['half of them are', 'm>itself, a>empty, b>dead, c>dead', 'seeds', expecting],
+  ['a restored one is not empty', 'a>empty, b>restored', 'seeds', expecting],
+  ['one server at two seeds counts once', 'a>empty, a>empty, b>dead', 'seeds', expecting],
+  ['the first dial of a seed is under way', 'm>itself, a>empty, b>hangs', 'seeds', expecting],
+  [
+    'a source has never answered',
+    'a>empty',
+    'seeds',
+    { ...expecting, view: { isSourceMute: true } },
   ],
   ['a leader finds no cluster', 'a>empty, b>dead', 'create', leader],
   ['a leader finds one', 'a>own, b>dead', 'join own', leader],

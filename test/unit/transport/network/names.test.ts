@@ -4,17 +4,17 @@
  * 127.0.0.1 and ::1, because macOS has no other loopback addresses.
  */
 
-import type { LookupAddress } from 'node:dns';
-import resolver from 'node:dns/promises';
+import resolver, { Resolver } from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { isIP } from 'node:net';
+import { mock } from 'node:test';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.ts';
 import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.ts';
 import { resolveHost } from '../../../../src/transport/network/addresses.ts';
 import type { Transport } from '../../../../src/transport/transport.ts';
-import { ipv6, testWith } from '../../../requirements.ts';
+import { ipv6, linux, testWith } from '../../../requirements.ts';
 import {
   CollectedLog,
   Owner,
@@ -26,23 +26,36 @@ import {
 const names = new Map<string, readonly string[]>();
 let asked = 0;
 
-const real = resolver.lookup;
+/** The lookups of the name `dead.test` that are pending. */
+const hanging = new Map<Resolver, () => void>();
 
-async function lookup(name: string): Promise<LookupAddress[]> {
+async function addressesOf(name: string): Promise<readonly string[]> {
   asked += 1;
   if (name === 'slow.test') await new Promise((resolve) => setTimeout(resolve, 1050));
   const addresses = names.get(name);
   if (addresses === undefined) throw Object.assign(new Error(name), { code: 'ENOTFOUND' });
-  return addresses.map((address) => ({ address, family: isIP(address) }));
+  return addresses;
 }
 
+// Linux asks the name servers, and other systems their own resolver. No query leaves the process.
 test.before(() => {
-  resolver.lookup = lookup as unknown as typeof real;
+  mock.method(resolver, 'lookup', async (name: string) =>
+    (await addressesOf(name)).map((address) => ({ address, family: isIP(address) })),
+  );
+  mock.method(Resolver.prototype, 'resolve4', async function (this: Resolver, name: string) {
+    if (name === 'dead.test') await new Promise<void>((end) => hanging.set(this, end));
+    return addressesOf(name);
+  });
+  mock.method(Resolver.prototype, 'resolve6', async () => []);
+  mock.method(Resolver.prototype, 'cancel', function (this: Resolver) {
+    hanging.get(this)?.();
+    hanging.delete(this);
+  });
   syncBuiltinESMExports();
 });
 
 test.after(() => {
-  resolver.lookup = real;
+  mock.restoreAll();
   syncBuiltinESMExports();
 });
 
@@ -141,12 +154,38 @@ test('an answer that comes after its probe has ended serves the next one', async
   try {
     const before = asked;
     assert.match(await probe(10).then(String, String), /no answer in time/);
-    await within(resolveHost('slow.test'), 'the answer');
+    await within(resolveHost('slow.test', new AbortController().signal), 'the answer');
     assert.is((await within(probe(4000), 'the next probe')).peer, b.transport.self);
     assert.is(asked, before + 1);
   } finally {
     await within(Promise.all([a.transport.stop(), b.transport.stop()]), 'stop');
   }
 });
+
+testWith(linux)('a lookup that hangs ends when its last caller has given up', async () => {
+  const [first, second] = [new AbortController(), new AbortController()];
+  const ended = [first, second].map(({ signal }) => resolveHost('dead.test', signal).catch(String));
+  first.abort();
+  assert.is(hanging.size, 1);
+  second.abort();
+  assert.is(hanging.size, 0);
+  assert.match(String(await within(Promise.all(ended), 'the end')), 'does not resolve');
+});
+
+testWith(linux)(
+  'a name that hangs hides no other address of a peer, and ends at the stop',
+  async () => {
+    const a = await start('a', { host: '127.0.0.1', port: 0 });
+    const b = await start('b', { host: '127.0.0.1', port: 0 });
+    try {
+      a.transport.keep(b.transport.self, ['dead.test:1', ...b.transport.addresses()]);
+      await a.owner.until(() => a.transport.isLinked(b.transport.self), 'the link');
+      assert.is(hanging.size, 1);
+    } finally {
+      await within(Promise.all([a.transport.stop(), b.transport.stop()]), 'stop');
+    }
+    assert.is(hanging.size, 0);
+  },
+);
 
 test.run();
