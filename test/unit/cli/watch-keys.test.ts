@@ -20,7 +20,10 @@ async function watched(args: string): Promise<string[]> {
     ],
   });
   await client.delete('colour');
-  setTimeout(() => void client.close(), 200);
+  // Each watch of this file ends with a line about the last change, or about the remaining key.
+  stage.heard = (text) => {
+    if (/^4 {2}|"revision":4/m.test(text)) setImmediate(() => void client.close());
+  };
   const lines = await stage.command(`watch ${args}`);
   return [...lines];
 }
