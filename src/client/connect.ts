@@ -22,6 +22,7 @@ import {
   resolveOptions,
   type TlsOptions,
 } from './options.ts';
+import { holdProcess } from './process-hold.ts';
 import { processName } from './process-name.ts';
 import { abortReason } from './support/abort.ts';
 
@@ -125,19 +126,4 @@ function dialerWith(given: string | undefined, tls: TlsOptions | undefined, allo
   } catch (error) {
     throw invalidInput(`tls: ${readableMessage(error as Error)}`);
   }
-}
-
-/** The longest delay that Node's timers support. */
-const foreverMillis = 2 ** 31 - 1;
-
-/** Returns a switch: true keeps this process alive, false lets it exit. */
-function holdProcess(): (isWanted: boolean) => void {
-  let timer: ReturnType<typeof setInterval> | null = null;
-  return (isWanted) => {
-    if (isWanted) timer ??= setInterval(() => {}, foreverMillis);
-    else if (timer !== null) {
-      clearInterval(timer);
-      timer = null;
-    }
-  };
 }

@@ -1,10 +1,10 @@
 /**
- * The parts of a client, and the one timer that checks them. The core only connects the parts: the
- * link's events go to all parts, and a tick every 50 ms looks for timeouts, so that no request
- * needs a timer of its own.
+ * The parts of a client. The core only connects them: the link's events go to all parts, and the
+ * ticks that all clients share (support/ticker.ts) look for timeouts. So neither a request nor a
+ * client needs a timer of its own.
  */
 
-import type { Clock, Timer } from '../base/clock.ts';
+import type { Clock } from '../base/clock.ts';
 import { hasCode, QuorateError } from '../base/errors.ts';
 import { progressBytes } from '../base/limits.ts';
 import type { Rng } from '../base/rng.ts';
@@ -23,11 +23,8 @@ import type { Reader } from './readers/reader.ts';
 import { Watches } from './readers/watch.ts';
 import { AbortWatch } from './support/abort.ts';
 import { Refusals } from './support/refusals.ts';
-import { RunningClock } from './support/running-clock.ts';
-import { atNextTick, tickMillis } from './support/ticker.ts';
-
-/** If a tick takes longer than this, the event loop is blocked. */
-const blockedMillis = 2 * tickMillis;
+import type { RunningClock } from './support/running-clock.ts';
+import { type Ticked, type Ticker, tickerOf } from './support/ticker.ts';
 
 /** How long closing waits until the leases are revoked. It is longer than most failovers. */
 const revokeMillis = 1000;
@@ -58,8 +55,8 @@ export interface ClientDeps {
   readonly awaited?: (isAwaited: boolean) => void;
 }
 
-/** The connection, the session and the timer of a client: everything except its public methods. */
-export class ClientCore {
+/** The connection and the session of a client: everything except its public methods. */
+export class ClientCore implements Ticked {
   readonly settings: ClientSettings;
   readonly clock: Clock;
   /** The clock for the deadlines of calls. It stands still while the event loop is blocked. */
@@ -85,7 +82,7 @@ export class ClientCore {
   readonly #deps: ClientDeps;
   readonly #awaited: (isAwaited: boolean) => void;
   #second: ClientCore | null = null;
-  #ticking: Timer | null = null;
+  readonly #ticker: Ticker;
   #isEnded = false;
   /** Whether the last event for the option `onConnection` was `connected`. */
   #isConnected = false;
@@ -102,7 +99,8 @@ export class ClientCore {
 
   constructor(settings: ClientSettings, deps: ClientDeps) {
     const { clock, dialer, rng } = deps;
-    const runningClock = new RunningClock(clock);
+    this.#ticker = tickerOf(clock);
+    const { runningClock } = this.#ticker;
     const targets = new Targets(settings.targets, settings.inOrder, rng);
     const binding = new ClusterBinding(settings.clusterId);
     const link = new Link(
@@ -232,13 +230,13 @@ export class ClientCore {
   }
 
   /**
-   * Called when a call, follow or watch begins. Keeps the process alive, and runs the timer that
-   * checks time limits until nothing is pending.
+   * Called when a call, follow or watch begins. Keeps the process alive, and has the time limits
+   * checked, until nothing is pending.
    */
   startTicking(): void {
     if (this.#isEnded) return;
     this.#awaited(true);
-    this.#tickSoon();
+    this.#ticker.add(this);
   }
 
   /** With true, keeps the process alive although no caller waits. False undoes one such call. */
@@ -268,7 +266,7 @@ export class ClientCore {
     const { link, session } = this;
     for (const lease of leases) this.#unrevoked.add(lease);
     if (leases.length > 0) await this.#revokeAll();
-    this.#ticking?.cancel();
+    this.#ticker.remove(this);
     session.end(error);
     if (link.isOpen) {
       // This frees the leases and the session on the servers sooner. The answers are not awaited,
@@ -348,7 +346,7 @@ export class ClientCore {
     this.requests.sendAll();
     for (const reader of this.readers) reader.ask();
     this.serverChoice.opened();
-    this.#tickSoon();
+    this.#ticker.add(this);
   }
 
   #drained(): void {
@@ -384,11 +382,7 @@ export class ClientCore {
     this.serverChoice.closed(isReplaced);
   }
 
-  #tick(): void {
-    this.#ticking = null;
-    this.runningClock.runFor(Number.POSITIVE_INFINITY);
-    const nowMillis = this.clock.monotonicMillis();
-    const runningMillis = this.runningClock.monotonicMillis();
+  tick(nowMillis: number, runningMillis: number): boolean {
     this.link.checkProgress(runningMillis, this.session.sentBytes);
     const isConnected = this.link.isOpen && !this.link.isStalled;
     if (isConnected !== this.#isConnected) this.#reportConnection(isConnected);
@@ -397,9 +391,9 @@ export class ClientCore {
     this.requests.expire(runningMillis);
     this.watches.check();
     this.#awaited(this.#isAwaited);
-    if (!this.#isBusy) return;
+    if (!this.#isBusy) return false;
     this.serverChoice.check(nowMillis);
-    this.#tickSoon();
+    return true;
   }
 
   /**
@@ -409,12 +403,6 @@ export class ClientCore {
   #endLostReaders(): void {
     const error = this.readers.size > 0 ? this.link.lostCluster : null;
     if (error !== null) for (const reader of this.readers) reader.fail(error);
-  }
-
-  #tickSoon(): void {
-    if (this.#ticking !== null) return;
-    this.runningClock.runFor(blockedMillis);
-    this.#ticking = atNextTick(this.clock, () => this.#tick());
   }
 }
 

@@ -99,7 +99,7 @@ export class Caller {
   }
 
   /**
-   * Call this before each call, follow or watch: starts the timer that checks time limits.
+   * Call this before each call, follow or watch: has the client's time limits checked.
    * @throws QuorateError if the client is closed.
    */
   begin(): void {
