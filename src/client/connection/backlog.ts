@@ -12,7 +12,7 @@ import { NumberedWrite } from '../../base/sessions/session-sender.ts';
 import { callOf, type EncodedCall, methods } from '../../proto/client/api.ts';
 import type { ClientSettings } from '../options.ts';
 import { AbortWatch, abortReason } from '../support/abort.ts';
-import type { Receiver, Reply } from './link.ts';
+import type { Receiver, Reply } from './connection.ts';
 import type { RequestLimits } from './requests.ts';
 import { lastSendMillis } from './window.ts';
 

@@ -1,38 +1,31 @@
 /**
- * The link: the client's one stream to the cluster. The link finds a server (search.ts), sends all
- * requests of one turn of the event loop together, and passes replies to their receivers. It
- * repeats nothing: when a stream ends, the link forgets its requests, and the link's owner sends
- * them again. A lost server is replaced at once if a call is pending, and else at the next request.
+ * The link: a client's way to the cluster. The link finds a server (search.ts), judges whether its
+ * connection still works (progress.ts), and passes replies to their receivers. It repeats nothing:
+ * when a connection ends, the link forgets its requests, and the link's owner sends them again. A
+ * lost server is replaced at once if a call is pending, and else at the next request.
  *
- * Invariants: at most one stream is in use. No receiver gets replies of a former stream. A stream
- * is used only after its server's hello was checked, so nothing is sent to a wrong cluster. A
- * stream without progress (progress.ts) is kept until another server has answered.
+ * Invariants: at most one connection is in use, and at most one more is offered to the owner. No
+ * receiver gets replies of a connection that has ended. A connection is used only after its server's
+ * hello was checked, so nothing is sent to a wrong cluster. A connection without progress is kept
+ * until another server has answered.
  */
 
 import type { Clock } from '../../base/clock.ts';
-import { type ErrorInfo, QuorateError } from '../../base/errors.ts';
+import { QuorateError } from '../../base/errors.ts';
 import type { Rng } from '../../base/rng.ts';
 import { transmissionMillis } from '../../base/transmission-time.ts';
 import { batchResponseOf, errorOf } from '../../proto/client/api.ts';
 import type { Login, ServerHello } from '../../proto/client/client-messages.ts';
-import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import {
-  copyOf,
-  type Decoded,
-  encode,
-  ProtobufError,
-  type Writable,
-} from '../../proto/protobuf.ts';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
+import { copyOf, type Decoded, ProtobufError, type Writable } from '../../proto/protobuf.ts';
 import type { ClientDialer, ClientStream } from '../../transport/transport.ts';
 import type { ClientSettings } from '../options.ts';
 import type { ClusterBinding, ClusterMove } from './cluster-binding.ts';
-import { Progress, type ReplyKind, type Waits } from './progress.ts';
+import { Connection, type Receiver, type Reply } from './connection.ts';
+import type { Progress, Waits } from './progress.ts';
 import { Search } from './search.ts';
 import type { Targets } from './targets.ts';
 import { Window } from './window.ts';
-
-/** A message takes no further call when it has this many bytes, or this many calls. */
-const messageLimits = { bytes: 1024 * 1024, calls: 4096 };
 
 const nothing = new Uint8Array(0);
 
@@ -59,28 +52,6 @@ const stallCauses = ['silentMillis', 'replyMillis', 'writeMillis'] as const;
 /** The state of a link before its first dial. */
 const untried = 'no server was tried yet';
 
-/** The result of one call, as the server sent it. `BatchResult` in quorate.proto has the fields. */
-export interface Reply extends Pick<v1.BatchResult, 'response' | 'isApplied' | 'isSkipped'> {
-  readonly error: ErrorInfo | null;
-}
-
-/** Receives the replies to a request. */
-export interface Receiver {
-  /**
-   * Which replies the receiver expects. Send a `write` or a `request` only if the congestion window
-   * has room.
-   */
-  readonly kind: ReplyKind;
-  /** When the request's caller gives up, monotonic milliseconds. @default never */
-  readonly deadlineMillis?: number;
-  /**
-   * Called for each reply. `id` may be that of an earlier request than the receiver's last one.
-   * @throws ProtobufError if the reply cannot be decoded, before changing any state. The client
-   *   then leaves the server.
-   */
-  replied(reply: Reply, id: number): void;
-}
-
 /** What the link reports to its owner. */
 export interface LinkHandlers {
   /**
@@ -104,6 +75,28 @@ export interface LinkHandlers {
   rejected(error: QuorateError): void;
   /** Whether a call, follow or watch is pending, so that the client needs a stream. */
   isNeeded(): boolean;
+  /** For an owner that prepares each new connection while the old one still serves. @default the
+   * link uses a new connection at once */
+  readonly overlap?: OverlapHandlers;
+}
+
+/** What the link reports to an owner that has two connections during a move. */
+export interface OverlapHandlers {
+  /** A new connection takes requests. The link looks for no other until the owner has called `use`
+   * or `drop`, or the connection has ended. */
+  offered(connection: Connection): void;
+  /** A connection has ended, whether it was in use or offered. */
+  ended(connection: Connection): void;
+}
+
+/** One attempt to reach a server. */
+export interface Attempt {
+  /** Aborts the attempt, until the server's hello has come. */
+  readonly signal: AbortSignal;
+  /** Called when the server has accepted the TCP connection. */
+  readonly accepted: () => void;
+  /** Whether the server is worth a move. @default any server of the client's cluster is */
+  readonly isWanted?: (hello: ServerHello) => boolean;
 }
 
 /** What the link works with. */
@@ -134,21 +127,14 @@ export class Link {
   readonly #deps: LinkDeps;
   readonly #targets: Targets;
   readonly #handlers: LinkHandlers;
-  #stream: ClientStream | null = null;
+  #connection: Connection | null = null;
+  /** The connection that the owner prepares, and who waits to learn whether it gets used. */
+  #offer: { readonly connection: Connection; readonly end: (isUsed: boolean) => void } | null =
+    null;
   #address = '';
-  #connectMillis = 0;
   #openedAtMillis = 0;
   readonly #search: Search;
-  #receivers = new Map<number, Receiver>();
   #lastId = 0;
-  /** Calls that are not encoded yet, and encoded messages that are not sent yet. */
-  #calls: Writable<v1.BatchCall>[] = [];
-  #callsBytes = 0;
-  #out: Uint8Array[] = [];
-  #flushing = false;
-  #blocked = false;
-  /** Tracks the progress of the stream in use; null: there is no stream. */
-  #progress: Progress | null = null;
   /**
    * Set while the stream in use makes no progress: which time limit it has exceeded, and whether
    * its own server may be dialled again.
@@ -183,7 +169,9 @@ export class Link {
     this.#search = new Search(settings, {
       clock: deps.clock,
       targets: deps.targets,
-      reach: (address, signal, accepted) => this.reach(address, signal, accepted),
+      reach: async (address, signal, accepted) => {
+        await this.reach(address, { signal, accepted });
+      },
       resolve: deps.dialer.resolve,
       failed: (address, error) => {
         if (this.#lastLeft?.address === address) this.#lastLeft = null;
@@ -201,7 +189,7 @@ export class Link {
   }
 
   get isOpen(): boolean {
-    return this.#stream !== null;
+    return this.#connection !== null;
   }
 
   /** Whether the stream in use makes no progress, so that another server is looked for. */
@@ -211,7 +199,7 @@ export class Link {
 
   /** Whether a request would be sent now: there is a stream, and its queue has space. */
   get isWritable(): boolean {
-    return this.#stream !== null && !this.#blocked;
+    return this.#connection?.isWritable === true;
   }
 
   /** The address of the server in use, or of the last one. */
@@ -221,12 +209,12 @@ export class Link {
 
   /** How long the server in use took to accept the connection, milliseconds; 0 without a socket. */
   get connectMillis(): number {
-    return this.#connectMillis;
+    return this.#connection?.connectMillis ?? 0;
   }
 
   /** The progress of the stream in use; null: there is none. */
   get progress(): Progress | null {
-    return this.#progress;
+    return this.#connection?.progress ?? null;
   }
 
   /**
@@ -262,154 +250,145 @@ export class Link {
 
   /** Starts to look for a server, unless one is in use or being looked for. */
   open(): void {
-    if (!this.#ended && this.#stream === null) this.#search.begin();
+    if (!this.#ended && this.#connection === null && this.#offer === null) this.#search.begin();
   }
 
   /** Registers a receiver, and returns the id for the request that it is about to `post`. */
-  expect(receiver: Receiver): number {
+  expect(receiver: Receiver, connection = this.#connection): number {
     this.#lastId += 1;
-    this.#receivers.set(this.#lastId, receiver);
     const { kind } = receiver;
-    this.#progress?.sent(kind, this.#lastId);
+    connection?.receivers.set(this.#lastId, receiver);
+    connection?.progress.sent(kind, this.#lastId);
     if (kind === 'write' || kind === 'request') this.window.sent(kind);
     return this.#lastId;
   }
 
   /** Ignores further replies to a follow. Other calls count until the server has answered them. */
   forget(id: number): void {
-    this.#receivers.delete(id);
+    this.#connection?.receivers.delete(id);
   }
 
-  /**
-   * Queues a request. All requests of one turn of the event loop are sent together. Without a
-   * stream, the request is dropped.
-   */
+  /** Queues a request. Without a connection, the request is dropped. */
   post(call: Writable<v1.BatchCall>): void {
-    if (!this.#stream) return;
-    this.#callsBytes += call.request?.length ?? 0;
-    const isFull = this.#calls.push(call) >= messageLimits.calls;
-    if (isFull || this.#callsBytes >= messageLimits.bytes) this.#endMessage();
-    if (this.#flushing) return;
-    this.#flushing = true;
-    this.#clock.afterTurn(() => {
-      this.#flushing = false;
-      this.flush();
-    });
+    this.#connection?.post(call);
   }
 
-  /** Sends the requests that `work` posts at once, which saves `post` from scheduling that. */
+  /** Sends the requests that `work` posts at once. Without a connection, `work` does not run. */
   postNow(work: () => void): void {
-    const wasFlushing = this.#flushing;
-    this.#flushing = true;
-    try {
-      work();
-    } finally {
-      this.#flushing = wasFlushing;
-    }
-    this.flush();
+    this.#connection?.postNow(work);
   }
 
   /** Sends the queued requests now, without waiting for the end of this turn of the event loop. */
   flush(): void {
-    this.#endMessage();
-    if (!this.#stream || this.#blocked || this.#out.length === 0) return;
-    const frames = this.#out;
-    if (this.#stream.send(frames)) this.#out = [];
-    else this.#blocked = true;
+    this.#connection?.flush();
   }
 
   /** Leaves the server in use, for `reason`, and looks for another. */
   move(reason: string): void {
-    const stream = this.#stream;
-    if (stream) {
-      this.#lastLeft = { address: this.#address, reason };
-      this.#trouble = '';
-      this.#lose();
-      this.#targets.left(this.#address);
-      stream.close();
-    }
+    if (this.#connection === null) this.#replace();
+    else this.drop(this.#connection, reason);
+  }
+
+  /** Closes a connection that does not serve, for `reason`. Its server is dialled again last. */
+  drop(connection: Connection, reason: string): void {
+    if (connection.isEnded) return;
+    this.#lastLeft = { address: connection.address, reason };
+    this.#trouble = '';
+    this.#lose(connection);
+    this.#targets.left(connection.address);
+    connection.close();
     this.#replace();
   }
 
   /**
    * Dials a server, and switches to it when its hello has shown that it is in the client's cluster.
    * Otherwise rejects with the reason, and closes the new stream.
-   * @param signal aborts the attempt
-   * @param accepted called when the server has accepted the TCP connection
+   * @returns false if the connection was offered to the owner, and has ended without being used
    */
-  async reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void> {
+  async reach(address: string, attempt: Attempt): Promise<boolean> {
     if (this.#trouble === untried) this.#trouble = `${address}: no answer yet`;
     const dialledMillis = this.#clock.monotonicMillis();
     let connectMillis = 0;
-    const stream = await this.#deps.dialer.dial(address, signal, () => {
+    const stream = await this.#deps.dialer.dial(address, attempt.signal, () => {
       connectMillis = this.#clock.monotonicMillis() - dialledMillis;
-      accepted();
+      attempt.accepted();
     });
-    await this.#adopt(stream, address, signal, connectMillis);
+    const connection = new Connection(stream, { address, connectMillis }, this.#clock);
+    return await this.#adopt(stream, connection, attempt);
   }
 
-  #adopt(
-    stream: ClientStream,
-    address: string,
-    signal: AbortSignal,
-    connectMillis: number,
-  ): Promise<void> {
+  #adopt(stream: ClientStream, connection: Connection, attempt: Attempt): Promise<boolean> {
+    const { signal } = attempt;
     return new Promise((resolve, reject) => {
       let isWaiting = true;
-      const finish = (error: unknown): void => {
-        if (!isWaiting) return;
+      const stopWaiting = (): void => {
         isWaiting = false;
         late.cancel();
         signal.removeEventListener('abort', giveUp);
-        if (error === null) return resolve();
-        stream.close();
+      };
+      const fail = (error: unknown): void => {
+        stopWaiting();
+        connection.close();
         reject(error);
       };
-      const giveUp = (): void => finish(signal.reason);
+      const giveUp = (): void => fail(signal.reason);
       const limitMillis = busyAttempts * this.#settings.attemptTimeoutMillis;
       const late = this.#clock.after(limitMillis, () => {
-        finish(new Error(`no welcome within ${limitMillis} ms`));
+        fail(new Error(`no welcome within ${limitMillis} ms`));
       });
       signal.addEventListener('abort', giveUp);
-      stream.onDrain(() => {
-        if (this.#stream === stream) this.#drain();
-      });
+      stream.onDrain(() => this.#drained(connection));
       stream.onClose((reason) => {
-        finish(new Error(reason));
-        if (this.#stream === stream) this.#closed(reason);
+        if (isWaiting) fail(new Error(reason));
+        else this.#closed(connection, reason);
       });
       stream.onFrames((frames) => {
-        if (!isWaiting) return this.#receive(stream, frames);
-        const serverHello = this.#validate(frames, address);
-        if (serverHello instanceof Error) return finish(serverHello);
-        finish(null);
-        this.#connectMillis = connectMillis;
-        this.#take(stream, address, serverHello);
-        this.#receive(stream, frames.slice(1));
+        if (!isWaiting) return this.#receive(connection, frames);
+        const hello = this.#validate(frames, connection.address, attempt);
+        if (hello instanceof Error) return fail(hello);
+        stopWaiting();
+        this.#begin(connection, hello, resolve);
+        this.#receive(connection, frames.slice(1));
       });
       if (signal.aborted) giveUp();
     });
   }
 
-  /** Called regularly: looks for another server while the stream in use makes no progress.
+  /** Makes the offered connection the one in use, and closes the former one. */
+  use(connection: Connection): void {
+    if (this.#offer?.connection !== connection) return;
+    this.#offer.end(true);
+    this.#offer = null;
+    const old = this.#switchTo(connection);
+    this.#handlers.opened();
+    old?.close();
+    if (connection.askedToLeave) this.#handlers.askedToLeave(connection.askedToLeave.isStopping);
+  }
+
+  /** Called regularly: looks for another server while the connection in use makes no progress, and
+   * drops an offered connection that makes none.
    * @param bytes of the writes in flight, which the servers must also send to each other */
   checkProgress(nowMillis: number, bytes: number): void {
-    if (this.#progress === null) return;
-    const [waits, limits] = [this.#progress.waits(nowMillis), this.#waitLimits(bytes)];
-    const cause = stallCauses.find((name) => waits[name] >= limits[name]);
+    const limits = this.#waitLimits(bytes);
+    if (this.#offer !== null) {
+      const { connection } = this.#offer;
+      const cause = stallCauseOf(connection.progress.waits(nowMillis), limits);
+      if (cause !== undefined) this.drop(connection, stallReasonOf(cause, limits));
+    }
+    if (this.#connection === null) return;
+    const waits = this.#connection.progress.waits(nowMillis);
+    const cause = stallCauseOf(waits, limits);
     if (cause === undefined) return this.#endStall();
     if (this.#stall === null) {
       this.#trouble = '';
       this.#fresh = true;
       this.#targets.left(this.#address);
     }
-    const waited = `no reply for ${Math.round(limits[cause])} ms`;
-    const reason = cause === 'writeMillis' ? 'writes are not answered' : waited;
-    this.#lastLeft = { address: this.#address, reason };
+    this.#lastLeft = { address: this.#address, reason: stallReasonOf(cause, limits) };
     const { timeoutMillis, attemptTimeoutMillis } = this.#settings;
     const isLong = waits[cause] - limits[cause] >= redialAttempts * attemptTimeoutMillis;
     this.#stall = { cause, mayRedial: isLong || waits.silentMillis >= timeoutMillis / 2 };
-    if (this.#handlers.isNeeded()) this.#search.begin();
+    if (this.#offer === null && this.#handlers.isNeeded()) this.#search.begin();
   }
 
   /**
@@ -450,82 +429,91 @@ export class Link {
   end(): void {
     this.#ended = true;
     this.#search.end();
-    const stream = this.#stream;
-    if (!stream) return;
-    this.flush();
-    this.#lose();
-    stream.close();
-  }
-
-  #endMessage(): void {
-    if (this.#calls.length === 0) return;
-    this.#out.push(encode(v1.BatchRequest, { calls: this.#calls }));
-    this.#calls = [];
-    this.#callsBytes = 0;
+    for (const connection of [this.#offer?.connection, this.#connection]) {
+      if (!connection) continue;
+      connection.flush();
+      this.#lose(connection);
+      connection.close();
+    }
   }
 
   /**
    * Returns the server's hello from the first frame of a stream, or why the server cannot be used.
    */
-  #validate([first = nothing]: readonly Uint8Array[], address: string): ServerHello | Error {
-    const serverHello = readMessage(first)?.hello ?? null;
-    if (serverHello === null) return new Error('it answers, but not as a Quorate server');
+  #validate(
+    [first = nothing]: readonly Uint8Array[],
+    address: string,
+    { isWanted }: Attempt,
+  ): ServerHello | Error {
+    const hello = readMessage(first)?.hello ?? null;
+    if (hello === null) return new Error('it answers, but not as a Quorate server');
     if (this.#ended) return new Error('the client is closed');
-    return this.#deps.binding.error(address, serverHello) ?? serverHello;
+    if (this.#offer !== null) return new Error('another server has answered first');
+    if (isWanted?.(hello) === false) return new Error('it is no better than the server in use');
+    return this.#deps.binding.error(address, hello) ?? hello;
   }
 
-  #take(stream: ClientStream, address: string, serverHello: ServerHello): void {
-    const old = this.#stream;
-    const cause = this.#stall?.cause;
-    if (cause === 'writeMillis') this.#writeStallMoves += 1;
-    else if (cause !== undefined) this.#stallMoves += 1;
-    if (old) this.#lose(cause === undefined);
+  /** Uses a new connection, or offers it to the owner. @param end gets whether it is used */
+  #begin(connection: Connection, hello: ServerHello, end: (isUsed: boolean) => void): void {
+    const { overlap } = this.#handlers;
+    const old = overlap === undefined ? this.#switchTo(connection) : null;
     this.#search.end();
-    this.#stream = stream;
-    this.#progress = new Progress(stream, this.#clock);
-    this.#address = address;
-    this.serverAddresses = [address];
-    this.#openedAtMillis = this.#clock.monotonicMillis();
-    this.#fresh = true;
-    this.#blocked = false;
-    const move = this.#deps.binding.enter(serverHello);
+    const move = this.#deps.binding.enter(hello);
     // The log indexes of the old cluster mean nothing in the new one.
     if (move !== null) this.#seenIndex = 0;
-    const first = {
-      clientId: stream.clientId,
-      seenIndex: this.#seenIndex,
-      login: loginOf(this.#deps.login),
-    };
-    // The login goes first, in a message of its own: before it, a server takes only small messages.
-    this.#out.unshift(encode(v1.BatchRequest, first));
+    connection.begin({ seenIndex: this.#seenIndex, login: loginOf(this.#deps.login) });
     if (move !== null) {
       this.#targets.moved();
       this.#handlers.moved(move);
     }
-    this.#handlers.opened();
-    this.flush();
+    if (overlap === undefined) {
+      end(true);
+      this.#handlers.opened();
+    } else {
+      this.#offer = { connection, end };
+      overlap.offered(connection);
+    }
+    connection.flush();
     old?.close();
   }
 
-  #closed(reason: string): void {
-    this.#trouble = `${this.#address}: ${reason}`;
-    this.#lose();
+  /** @returns the former connection. The caller closes it last, because that takes time. */
+  #switchTo(connection: Connection): Connection | null {
+    const old = this.#connection;
+    const cause = this.#stall?.cause;
+    if (cause === 'writeMillis') this.#writeStallMoves += 1;
+    else if (cause !== undefined) this.#stallMoves += 1;
+    if (old) this.#lose(old, cause === undefined);
+    this.#connection = connection;
+    this.#address = connection.address;
+    this.serverAddresses = [connection.address];
+    this.#openedAtMillis = this.#clock.monotonicMillis();
+    this.#fresh = true;
+    return old;
+  }
+
+  #closed(connection: Connection, reason: string): void {
+    if (connection.isEnded) return;
+    this.#trouble = `${connection.address}: ${reason}`;
+    this.#lose(connection);
     this.#replace();
   }
 
-  #lose(isReplaced = false): void {
-    const stayMillis = this.#clock.monotonicMillis() - this.#openedAtMillis;
-    if (stayMillis >= stayAttempts * this.#settings.attemptTimeoutMillis) this.#targets.stayed();
-    this.#stream = null;
-    this.#receivers = new Map();
-    this.#progress = null;
-    this.#stall = null;
-    this.window.closed();
-    this.#calls = [];
-    this.#callsBytes = 0;
-    this.#out = [];
-    this.#blocked = false;
-    this.#handlers.closed(isReplaced);
+  /** Ends the connection in use, or the offered one, and tells the owner. */
+  #lose(connection: Connection, isReplaced = false): void {
+    connection.end();
+    if (connection === this.#connection) {
+      const stayMillis = this.#clock.monotonicMillis() - this.#openedAtMillis;
+      if (stayMillis >= stayAttempts * this.#settings.attemptTimeoutMillis) this.#targets.stayed();
+      this.#connection = null;
+      this.#stall = null;
+      this.window.closed();
+      this.#handlers.closed(isReplaced);
+    } else {
+      this.#offer?.end(false);
+      this.#offer = null;
+    }
+    this.#handlers.overlap?.ended(connection);
   }
 
   /** Looks for another server after one was lost, if a call is pending. */
@@ -533,62 +521,69 @@ export class Link {
     if (this.#handlers.isNeeded()) this.open();
   }
 
-  #drain(): void {
-    this.#blocked = false;
-    this.flush();
-    if (!this.#blocked) this.#handlers.drained();
+  #drained(connection: Connection): void {
+    connection.drained();
+    if (connection.isWritable && connection === this.#connection) this.#handlers.drained();
   }
 
-  #receive(stream: ClientStream, frames: readonly Uint8Array[]): void {
-    // The client may have moved to another server before these frames came.
-    if (this.#stream !== stream) return;
+  #receive(connection: Connection, frames: readonly Uint8Array[]): void {
     for (const frame of frames) {
+      // The client may have moved to another server before this frame came.
+      if (connection.isEnded) return;
       const message = readMessage(frame);
-      if (message === null) return this.move('it answered with bytes that are no Quorate reply');
+      if (message === null) {
+        return this.drop(connection, 'it answered with bytes that are no Quorate reply');
+      }
       this.#seenIndex = Math.max(this.#seenIndex, message.shownIndex);
       const nowMillis = this.#clock.monotonicMillis();
-      this.#progress?.received(message, nowMillis);
+      connection.progress.received(message, nowMillis);
       if (message.quietMillis > 0) this.window.overloaded(message.quietMillis, nowMillis);
-      this.#deliverAll(message.results, nowMillis);
+      this.#deliverAll(connection, message.results, nowMillis);
       // A reply may have made the client move to another server.
-      if (this.#stream !== stream) return;
+      if (connection.isEnded) return;
       this.window.wake();
       if (message.isStatusNew) this.#handlers.statusChanged();
-      if (message.goAway === null) continue;
-      const { error, addresses, isStopping } = message.goAway;
-      if (error === null) {
-        this.#handlers.askedToLeave(isStopping);
-        continue;
-      }
-      this.#targets.recommend(addresses);
-      if (error.code === 'OVERLOADED') this.#targets.full();
-      return this.move(error.message);
+      if (message.goAway !== null) this.#sentAway(connection, message.goAway);
     }
   }
 
-  #deliverAll(results: Decoded<v1.BatchResponse>['results'], nowMillis: number): void {
-    const stream = this.#stream;
+  #sentAway(connection: Connection, goAway: Decoded<v1.BatchResponse_GoAway>): void {
+    const { error, addresses, isStopping } = goAway;
+    if (error === null) {
+      connection.askedToLeave = { isStopping };
+      if (connection === this.#connection) this.#handlers.askedToLeave(isStopping);
+      return;
+    }
+    this.#targets.recommend(addresses);
+    if (error.code === 'OVERLOADED') this.#targets.full();
+    this.drop(connection, error.message);
+  }
+
+  #deliverAll(
+    connection: Connection,
+    results: Decoded<v1.BatchResponse>['results'],
+    nowMillis: number,
+  ): void {
     for (const { id, otherIds, response, error, isApplied, isSkipped } of results) {
       const reply = { response, error: error && errorOf(error), isApplied, isSkipped };
       for (const other of otherIds) {
         // One result answers several calls. Each call gets its own copy of the data, because the
         // program may change it.
-        const copy = { ...reply, response: copyOf(response) };
-        if (this.#stream === stream) this.#deliver(other, copy, nowMillis);
+        this.#deliver(connection, other, { ...reply, response: copyOf(response) }, nowMillis);
       }
-      if (this.#stream === stream) this.#deliver(id, reply, nowMillis);
+      this.#deliver(connection, id, reply, nowMillis);
     }
   }
 
-  #deliver(id: number, reply: Reply, nowMillis: number): void {
-    const receiver = this.#receivers.get(id);
+  #deliver(connection: Connection, id: number, reply: Reply, nowMillis: number): void {
+    const receiver = connection.receivers.get(id);
     if (!receiver) return;
     const { kind, deadlineMillis = Number.POSITIVE_INFINITY } = receiver;
-    this.#progress?.replied(kind, id, nowMillis);
+    connection.progress.replied(kind, id, nowMillis);
     if (kind === 'write' || kind === 'request') {
       this.window.answered(kind, reply.error, nowMillis > deadlineMillis, nowMillis);
     }
-    if (kind !== 'follow' || reply.error !== null) this.forget(id);
+    if (kind !== 'follow' || reply.error !== null) connection.receivers.delete(id);
     if (reply.error?.leader) {
       const { addresses } = reply.error.leader;
       this.#targets.recommend(addresses);
@@ -598,9 +593,19 @@ export class Link {
       receiver.replied(reply, id);
     } catch (error) {
       if (!(error instanceof ProtobufError)) throw error;
-      this.move(`its reply cannot be read: ${error.message}`);
+      this.drop(connection, `its reply cannot be read: ${error.message}`);
     }
   }
+}
+
+/** The first time limit that a connection has exceeded; undefined: it makes progress. */
+function stallCauseOf(waits: Waits, limits: Waits): keyof Waits | undefined {
+  return stallCauses.find((name) => waits[name] >= limits[name]);
+}
+
+function stallReasonOf(cause: keyof Waits, limits: Waits): string {
+  if (cause === 'writeMillis') return 'writes are not answered';
+  return `no reply for ${Math.round(limits[cause])} ms`;
 }
 
 function loginOf(login: Login | undefined): Writable<v1.BatchRequest['login']> {

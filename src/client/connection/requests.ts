@@ -14,7 +14,8 @@ import { type EncodedCall, responseOf } from '../../proto/client/api.ts';
 import type { Consistency } from '../../proto/client/client-messages.ts';
 import { withPriority } from '../../proto/client/priority.ts';
 import { AbortWatch, abortReason } from '../support/abort.ts';
-import type { Link, LinkUserDeps, Receiver, Reply } from './link.ts';
+import type { Receiver, Reply } from './connection.ts';
+import type { Link, LinkUserDeps } from './link.ts';
 import { bestReason, isFinal, nextStep, timeoutOf } from './routing.ts';
 import { lastSendMillis } from './window.ts';
 

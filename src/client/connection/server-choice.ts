@@ -16,7 +16,8 @@ import { methods, responseOf, statusOf } from '../../proto/client/api.ts';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
 import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
 import type { ClientSettings } from '../options.ts';
-import type { LinkUserDeps, Receiver, Reply } from './link.ts';
+import type { Receiver, Reply } from './connection.ts';
+import type { LinkUserDeps } from './link.ts';
 import type { Targets } from './targets.ts';
 
 const probeEveryMillis = 2000;
@@ -269,11 +270,8 @@ export class ServerChoice implements Receiver {
       this.#seeking = attempt;
       const late = afterEvents(clock, connectMillisMax, () => attempt.abort());
       const isThere = await link
-        .reach(address, attempt.signal, () => late.cancel())
-        .then(
-          () => true,
-          () => false,
-        );
+        .reach(address, { signal: attempt.signal, accepted: () => late.cancel() })
+        .catch(() => false);
       late.cancel();
       if (this.#seeking !== attempt) return;
       this.#seeking = null;

@@ -23,7 +23,8 @@ import {
   type Work,
 } from './backlog.ts';
 import type { ClusterMove } from './cluster-binding.ts';
-import type { Link, LinkUserDeps, Receiver, Reply } from './link.ts';
+import type { Receiver, Reply } from './connection.ts';
+import type { Link, LinkUserDeps } from './link.ts';
 import { bestReason, isFinal, nextStepOfCommand, timeoutOf } from './routing.ts';
 
 /**

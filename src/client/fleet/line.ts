@@ -11,7 +11,8 @@ import { methods, responseOf } from '../../proto/client/api.ts';
 import { itemBytes, joinBatcher } from '../../proto/client/join-batcher.ts';
 import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import { type Decoded, encode, type Writable } from '../../proto/protobuf.ts';
-import { Link, type LinkDeps, type Receiver, type Reply } from '../connection/link.ts';
+import type { Receiver, Reply } from '../connection/connection.ts';
+import { Link, type LinkDeps } from '../connection/link.ts';
 import type { ClientSettings } from '../options.ts';
 
 /** The most bytes of events that are on their way, or wait for the program. */
