@@ -12,7 +12,7 @@ import type { Front } from '../api/common/front.ts';
 import type { StoreFile } from '../api/etcd/etcd-context.ts';
 import { GrpcFront } from '../api/http/grpc-front.ts';
 import { HttpFront } from '../api/metrics/http-front.ts';
-import { batchDefaults } from '../api/quorate/batch/multiplexers.ts';
+import { batchDefaults } from '../api/quorate/batch/batch-connections.ts';
 import type { Log } from '../base/log.ts';
 import type { Meters } from '../base/metrics/meters.ts';
 import type { Usage } from '../base/metrics/usage.ts';

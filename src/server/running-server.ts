@@ -8,7 +8,7 @@ import { randomInt } from 'node:crypto';
 import { EtcdUpkeep } from '../api/etcd/etcd-upkeep.ts';
 import { validateNewcomer } from '../api/etcd/listed-members.ts';
 import { readInTurns } from '../api/http/socket-reads.ts';
-import { serveStream } from '../api/quorate/batch/stream-call.ts';
+import { serveStream } from '../api/quorate/batch/local-transport.ts';
 import { type Address, hostOf, portOf } from '../base/encoding/addresses.ts';
 import type { Log } from '../base/log.ts';
 import type { Usage } from '../base/metrics/usage.ts';

@@ -362,15 +362,15 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-read-checked-once',
-    file: 'src/api/auth/guarded-calls.ts',
-    from: 'if (this.#mayAnswer()) this.#call.reply(message);',
-    to: 'this.#call.reply(message);',
+    file: 'src/api/auth/checked-call.ts',
+    from: 'if (this.mayAnswer()) this.sendReply(message);',
+    to: 'this.sendReply(message);',
     killer: { file: 'unit/api/auth/gate.test.ts', test: 'its barrier brings' },
     why: 'a follower answers a linearizable read after its permission was revoked',
   },
   {
     name: 'auth-root-method-allowed',
-    file: 'src/api/auth/guarded-calls.ts',
+    file: 'src/api/auth/checked-call.ts',
     from: "rule === 'root' ? rule : []",
     to: '[]',
     killer: { file: 'integration/access/table.long.test.ts', test: 'exactly those' },
@@ -394,9 +394,9 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-foreign-session',
-    file: 'src/api/quorate/batch/sessions.ts',
-    from: '(owns(this.#backend, principal, session) ? null : foreignSession)',
-    to: 'null',
+    file: 'src/api/quorate/batch/session-write.ts',
+    from: 'throw failure(foreignSession);',
+    to: '{}',
     killer: { file: 'integration/access/logins.long.test.ts', test: 'idempotency key of another' },
     why: 'a user writes as root, in a session whose number it has guessed',
   },
@@ -410,8 +410,8 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-reader-stays',
-    file: 'src/api/auth/guarded-calls.ts',
-    from: 'onAuthChanged(() => this.#mayAnswer());',
+    file: 'src/api/auth/checked-call.ts',
+    from: 'onAuthChanged(() => this.mayAnswer());',
     to: 'onAuthChanged(() => void (this.#checked = this.#auth));',
     killer: {
       file: 'integration/access/logins.long.test.ts',

@@ -265,9 +265,9 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'batch-skip-writes',
-    file: 'src/api/quorate/batch/sessions.ts',
-    from: 'item.skip ? noKeys : method.write.command(this.request as never)',
-    to: 'method.write.command(this.#decoded() as never)',
+    file: 'src/api/quorate/batch/session-write.ts',
+    from: 'if (!skip) return super.serve(request);',
+    to: 'return super.serve(decodeRequest(this.#method.request, this.#item.request) as never);',
     killer: { file: 'unit/api/quorate/sessions.test.ts', test: 'a skip uses up its number' },
     why: 'a write is applied after its caller was told that it failed',
   },
@@ -335,7 +335,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'renewal-in-the-queue',
-    file: 'src/api/quorate/batch/multiplexer.ts',
+    file: 'src/api/quorate/batch/batch-connection.ts',
     from: 'this.#beginPriorities(nowMillis);',
     to: '{}',
     killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'write at once' },

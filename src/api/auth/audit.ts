@@ -21,6 +21,7 @@ import type {
 } from '../../state/commands/auth-commands.ts';
 import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.ts';
 import type { Command, Reply } from '../../state/commands/commands.ts';
+import type { WriteAnswer } from '../common/server-session.ts';
 import type { LoginOptions } from './logins.ts';
 
 /** The rate at which rejected requests get a line in the audit log. Anyone can cause rejections, so
@@ -95,19 +96,16 @@ export class Audit {
 
   /** Wraps the callback `answer`, so that the outcome of the command is first written to the audit
    * log. */
-  command<Result extends Outcome<Reply>>(
-    actor: Actor,
-    command: Command | UntaggedCommand,
-    answer: (outcome: Result) => void,
-  ): (outcome: Result) => void {
+  command(actor: Actor, command: Command | UntaggedCommand, answer: WriteAnswer): WriteAnswer {
     if (unlogged.has(command.op)) return answer;
     const { op } = command.op === 'writeOnce' ? command.write : command;
     const operation =
       command.op === 'changeAuth' || command.op === 'changeStream' ? command.change.kind : op;
     const targets = targetsOf(command);
     return (outcome) => {
+      const { index } = outcome;
       if (outcome.ok) this.#replied(actor, operation, targets, outcome.value);
-      else this.record(actor, operation, targets, outcome.error.code);
+      else this.record(actor, operation, targets, outcome.error.code, index ? { index } : {});
       answer(outcome);
     };
   }
@@ -149,8 +147,7 @@ export class Audit {
   }
 
   #replied(actor: Actor, operation: string, targets: readonly Target[], reply: Reply): void {
-    const error = reply.kind === 'authChanged' ? reply.error : null;
-    const result = reply.kind === 'rejected' ? reply.error.code : (error ?? 'ok');
+    const result = (reply.kind === 'authChanged' ? reply.error : null) ?? 'ok';
     const all = reply.kind === 'leaseGranted' ? [{ lease: formatLeaseId(reply.lease) }] : targets;
     this.record(actor, operation, all, result, {
       ...(reply.kind === 'txn' && { succeeded: reply.succeeded }),

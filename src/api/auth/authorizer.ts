@@ -79,9 +79,6 @@ export interface Credentials {
  * JSON. */
 export type Protocol = 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metrics';
 
-/** Executes the writes of a client. */
-export type Writer = Pick<ServerSession, 'execute'>;
-
 /** Continues a request after its server has caught up with the cluster, or has failed to. */
 export type Resume = (error: ErrorInfo | null) => void;
 
@@ -171,17 +168,6 @@ export class Authorizer {
     session = this.#session.forCaller(caller);
     this.#sessions.set(id, session);
     return session;
-  }
-
-  /** Returns a writer for the writes of a request, which also records them in the audit log.
-   * @param session @default the session of the request's user */
-  writerOf(principal: Principal, session = this.sessionOf(principal.caller)): Writer {
-    const { audit } = this;
-    if (audit === undefined) return session;
-    return {
-      execute: (command, answer) =>
-        session.execute(command, audit.command(principal, command, answer) ?? answer),
-    };
   }
 
   /** Executes the request of an operator, and records it in the audit log. The permission must have

@@ -65,8 +65,12 @@ const overloaded: ErrorInfo = {
 
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
 
-/** Receives the reply of a command. A rejection by the state machine arrives as an error. */
-export type WriteAnswer = (outcome: Outcome<Reply>) => void;
+/** The reply of a command. A rejection by the state machine is an error, with the `index` of its log
+ * entry. */
+export type WriteOutcome = Outcome<Reply> & { readonly index?: number };
+
+/** Receives the outcome of a command. */
+export type WriteAnswer = (outcome: WriteOutcome) => void;
 
 class Write extends NumberedWrite {
   readonly bytes: Uint8Array;
@@ -291,7 +295,7 @@ export class ServerSession {
     this.#finish(write, { ok: false, error: write.mayBeApplied ? inDoubt : error });
   }
 
-  #finish(write: Write, outcome: Outcome<Reply>): void {
+  #finish(write: Write, outcome: WriteOutcome): void {
     const { answer } = write;
     if (answer === null) return;
     write.answer = null;
@@ -302,9 +306,9 @@ export class ServerSession {
 }
 
 /** Turns a `rejected` reply of the state machine into a failed outcome. */
-export function withoutRejection(outcome: Outcome<Reply>): Outcome<Reply> {
+export function withoutRejection(outcome: Outcome<Reply>): WriteOutcome {
   if (!outcome.ok || outcome.value.kind !== 'rejected') return outcome;
-  return { ok: false, error: outcome.value.error };
+  return { ok: false, error: outcome.value.error, index: outcome.value.index };
 }
 
 /** Encodes a command, or returns TOO_LARGE with the limit that the command exceeds. */

@@ -16,7 +16,8 @@ import {
   isPasswordHash,
   root,
 } from '../../state/commands/auth-commands.ts';
-import type { Handler, Handlers, Rule } from '../auth/guarded-calls.ts';
+import type { Rule } from '../auth/checked-call.ts';
+import type { Handler, Handlers } from '../auth/guarded-calls.ts';
 import type { LoginResult } from '../auth/logins.ts';
 import { replyOf } from '../common/api.ts';
 import { type Call, whileOpen } from '../grpc/methods.ts';

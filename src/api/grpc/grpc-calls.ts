@@ -20,10 +20,10 @@ import {
   statusCode,
 } from '../../proto/grpc/grpc-status.ts';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.ts';
-import { prefixBytes } from '../../proto/grpc/message-splitter.ts';
-import { encode, encodedPartsOf, encodeOwnFields, type MessageType } from '../../proto/protobuf.ts';
+import { encodedPartsOf, type MessageType } from '../../proto/protobuf.ts';
 import { type Account, smallMessageBytes } from '../admission/client-memory.ts';
 import { MessageReader, type MessageReaderDeps } from './message-reader.ts';
+import { MessageWriter } from './message-writer.ts';
 import {
   type Call,
   type ClientPath,
@@ -32,6 +32,7 @@ import {
   type Method,
   noMemory,
   replyDropped,
+  stopping,
   type UnaryMethod,
 } from './methods.ts';
 import { ReplyRoom } from './reply-room.ts';
@@ -50,10 +51,6 @@ export interface GrpcOptions {
 
 /** Estimated memory of a stream and its call, bytes. */
 const callCost = 4096;
-
-/** While more bytes of a call's responses wait for its client to read them, no further request of
- * the call is processed. */
-const unreadBytesMax = 1024 * 1024;
 
 /** How long calls with etcd's header `hasleader` tolerate a missing leader, milliseconds. etcd
  * rejects new calls at once. Here they wait up to `waiting` for an election, so that clients do not
@@ -97,9 +94,6 @@ function isLasting(method: Method, { headers }: Http2Stream): boolean {
   return method.hasPriority || isStream(method) || headers[':path']?.includes('Lease') === true;
 }
 
-const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
-
-const emptyPrefix = new Uint8Array(prefixBytes);
 const noParts: readonly Uint8Array[] = [];
 
 const responseHeaders: Headers = { ':status': '200', 'content-type': 'application/grpc' };
@@ -172,25 +166,19 @@ export class GrpcCalls {
 
 const nothing = (): void => undefined;
 
-/** The last small message that any stream has sent, with its encoding. So an event for many
- * watchers is encoded only once. */
-let lastSent: { readonly message: unknown; readonly framed: Uint8Array } | null = null;
-
 /** A call over an HTTP/2 stream. */
 class GrpcCall implements Call<never>, StreamListener {
   readonly client: ClientPath;
   readonly account: Account;
   readonly token: string | undefined;
   isClosed = false;
-  queuedBytes = 0;
-  movedBytes = 0;
   receivedBytes = 0;
   /** When the call's `grpc-timeout` expires, monotonic milliseconds; null: it has no timeout. */
   deadline: number | null = null;
   readonly #room: ReplyRoom;
   readonly #stream: Http2Stream;
   readonly #calls: GrpcCalls;
-  readonly #response: MessageType;
+  readonly #writer: MessageWriter;
   /** Reads the call's requests. Null until the call has started, and after it has ended. */
   #reader: MessageReader | null = null;
   #receiver: MessageReceiver<never> | null = null;
@@ -209,7 +197,7 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#room = new ReplyRoom(calls.account, (error) => this.fail(error));
     this.#stream = stream;
     this.#calls = calls;
-    this.#response = response;
+    this.#writer = new MessageWriter(stream, calls.account, response);
   }
 
   start(method: Method): void {
@@ -282,8 +270,15 @@ class GrpcCall implements Call<never>, StreamListener {
     return this.#reader?.isReceiving ?? false;
   }
 
+  get queuedBytes(): number {
+    return this.#writer.queuedBytes;
+  }
+
+  get movedBytes(): number {
+    return this.receivedBytes + this.#writer.writtenBytes;
+  }
+
   data(bytes: Uint8Array): void {
-    this.movedBytes += bytes.length;
     this.receivedBytes += bytes.length;
     this.#reader?.data(bytes);
   }
@@ -293,17 +288,15 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   sent(bytes: number): void {
-    const wasFull = this.queuedBytes > unreadBytesMax;
-    this.queuedBytes -= bytes;
-    this.account.release(bytes);
+    const wasUnread = this.#writer.isUnread;
+    this.#writer.sent(bytes);
     if (this.isClosed) return;
-    if (wasFull) this.#updatePause();
+    if (wasUnread) this.#updatePause();
     this.#drained();
   }
 
   closed(): void {
-    this.account.release(this.queuedBytes);
-    this.queuedBytes = 0;
+    this.#writer.close();
     if (this.#calls.started.delete(this)) this.account.releaseKept(callCost);
     if (this.isClosed) return;
     const receiver = this.#receiver;
@@ -365,27 +358,20 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   #updatePause(): void {
-    this.#reader?.setPaused(this.#isPaused || this.queuedBytes > unreadBytesMax);
+    this.#reader?.setPaused(this.#isPaused || this.#writer.isUnread);
   }
 
   send(message: never): void {
     if (this.isClosed) return;
-    const framed = lastSent?.message === message ? lastSent.framed : this.#framed(message);
-    lastSent = framed.length <= smallMessageBytes ? { message, framed } : null;
-    // Handlers wait for `onDrained` before they send more. Only the replies of writes that were
-    // already under way cannot wait, and without this limit they could fill the memory.
-    const isUnread = this.queuedBytes > unreadBytesMax;
-    if (isUnread && !this.account.hasUrgentRoom(framed.length)) this.abort(replyDropped);
-    else this.#sendBytes(framed);
+    this.#respond();
+    if (!this.#writer.write(message)) this.abort(replyDropped);
+    else if (this.#writer.isUnread) this.#updatePause();
   }
 
   #sendBytes(bytes: Uint8Array): void {
     this.#respond();
-    this.queuedBytes += bytes.length;
-    this.movedBytes += bytes.length;
-    this.account.reserve(bytes.length);
-    this.#stream.send(bytes);
-    if (this.queuedBytes > unreadBytesMax) this.#updatePause();
+    this.#writer.writeBytes(bytes);
+    if (this.#writer.isUnread) this.#updatePause();
   }
 
   end(): void {
@@ -401,7 +387,7 @@ class GrpcCall implements Call<never>, StreamListener {
     if (this.#room.repeat === null) this.#reader?.close();
     else this.#reader?.keepRequest();
     this.#room.close();
-    if (!this.isClosed) this.#sendBytes(this.#framed(message, partsBytes));
+    if (!this.isClosed) this.#sendBytes(this.#writer.framed(message, partsBytes));
   }
 
   sendPart(part: Uint8Array): void {
@@ -413,7 +399,7 @@ class GrpcCall implements Call<never>, StreamListener {
     // A long range is sent as its parts, because a copy would double the garbage of its buffers.
     const all = encodedPartsOf(message) ?? noParts;
     const parts = lengthOf(all) > clientWriteBytesMax ? all : noParts;
-    const framed = this.#framed(message, lengthOf(parts));
+    const framed = this.#writer.framed(message, lengthOf(parts));
     const bytes = framed.length + lengthOf(parts);
     const canWait = bytes > smallMessageBytes && this.#room.repeat !== null;
     if (canWait) this.#reader?.keepRequest();
@@ -438,17 +424,6 @@ class GrpcCall implements Call<never>, StreamListener {
   #respond(): void {
     if (!this.#hasHeaders) this.#stream.respond(responseHeaders, false);
     this.#hasHeaders = true;
-  }
-
-  /** Encodes a message with gRPC's length prefix.
-   * @param laterBytes the length of the parts that are sent after these bytes; 0: these bytes are
-   *   the whole message */
-  #framed(message: never, laterBytes = 0): Uint8Array {
-    const write = laterBytes === 0 ? encode : encodeOwnFields;
-    const bytes = write(this.#response, message, emptyPrefix);
-    const length = bytes.length - prefixBytes + laterBytes;
-    for (let i = 1; i < prefixBytes; i++) bytes[i] = (length >>> (8 * (4 - i))) & 0xff;
-    return bytes;
   }
 }
 

@@ -14,7 +14,13 @@ import type { Http2Stream } from '../../proto/grpc/http2-stream.ts';
 import { messageLength, prefixBytes } from '../../proto/grpc/message-splitter.ts';
 import { decodedBytes, decodeRequest, ProtobufError } from '../../proto/protobuf.ts';
 import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.ts';
-import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.ts';
+import {
+  checkLogin,
+  type MessageReceiver,
+  type MessageTransport,
+  type Method,
+  noMemory,
+} from './methods.ts';
 
 /** `partCost` is the estimated memory of a received chunk without its bytes. Chunks below
  * `copiedBytesMax` are copied out of the socket's buffer. Both are bytes. */
@@ -36,10 +42,11 @@ const windowBytes = { usual: 256 * 1024, ownLimit: 2 * 1024 * 1024 };
 
 /** The stream, the call and the limits that a `MessageReader` works with. */
 export interface MessageReaderDeps {
-  readonly stream: Http2Stream;
+  /** A socket has no `widen`, because only TCP's flow control applies to it. */
+  readonly stream: Pick<Http2Stream, 'setPaused'> & Partial<Pick<Http2Stream, 'widen'>>;
   readonly account: Account;
   readonly method: Method;
-  readonly call: Call<never>;
+  readonly call: MessageTransport<never>;
   readonly receiver: MessageReceiver<never>;
   /** The largest message that the client may send, bytes. */
   readonly bytesMax: number;
@@ -185,7 +192,7 @@ export class MessageReader {
     this.#hasLogin = true;
     this.#decodedBytes = 0;
     account.authenticate();
-    stream.widen(method.requestBytesMax ? windowBytes.ownLimit : windowBytes.usual);
+    stream.widen?.(method.requestBytesMax ? windowBytes.ownLimit : windowBytes.usual);
   }
 
   /** Pauses the HTTP/2 stream if its bytes would only pile up, and counts the buffered bytes in the

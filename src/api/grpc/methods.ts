@@ -61,6 +61,19 @@ export interface Call<R> {
   fail(error: GrpcError): void;
 }
 
+/** What carries the messages of a stream in both directions. A call of gRPC does, and so do a socket
+ * and a stream within the process, which carry only the method Batch. */
+export type MessageTransport<R> = Omit<
+  Call<R>,
+  'onCancelled' | 'reply' | 'beginReply' | 'sendPart' | 'wrote' | 'movedBytes'
+>;
+
+/** A method that needs no call of gRPC, but only a transport of messages. */
+export type TransportMethod = Omit<StreamMethod, 'open'> &
+  MethodOptions & {
+    readonly open: (transport: MessageTransport<never>) => MessageReceiver<never>;
+  };
+
 /** Whether a call should send nothing more until `onDrained`.
  * @param bytesMax how many bytes may wait for the client to read them */
 export function isFull(call: Pick<Call<never>, 'queuedBytes' | 'mustWait'>, bytesMax: number) {
@@ -85,6 +98,12 @@ export const noMemory: GrpcError = {
 export const replyDropped: GrpcError = {
   code: statusCode.deadlineExceeded,
   message: `the request may be applied, but its response was dropped; ${noMemory.message}`,
+};
+
+/** The error for the calls of a server that stops. */
+export const stopping: GrpcError = {
+  code: statusCode.unavailable,
+  message: 'this server is stopping',
 };
 
 /** A gRPC method with one request. `handle` may throw GrpcFailure. If there is no memory for the
@@ -147,7 +166,9 @@ export function checkLogin({ login }: Method, ...args: Parameters<LoginCheck['ch
 }
 
 /** A method of a gRPC service: its handler, its message types and its options. */
-export type Method = (UnaryMethod | StreamMethod) & {
+export type Method = (UnaryMethod | StreamMethod) & MethodOptions;
+
+interface MethodOptions {
   /** Counts the method's calls for the metrics. @default they are not counted */
   readonly meter?: RequestMeter;
   /** The error for a request that cannot be decoded. @default INTERNAL, as in gRPC's libraries */
@@ -160,7 +181,7 @@ export type Method = (UnaryMethod | StreamMethod) & {
   readonly hasPriority?: boolean;
   /** The largest request message, bytes. @default the server's limit for all methods */
   readonly requestBytesMax?: number;
-};
+}
 
 /** Whether a method answers with many messages. */
 export function isStream(method: Method): boolean {

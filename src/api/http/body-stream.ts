@@ -21,11 +21,11 @@ export const lingerMillis = 1000;
 export type EventGuard = (handle: () => void) => void;
 
 /** Writes the body of a response piece by piece, and can pause the body of the request. */
-export abstract class BodyStream<Stream extends Duplex> {
+export class BodyStream<Stream extends Duplex = Duplex> {
+  /** Learns when pieces of the response have left; null: the call is not open yet. */
+  listener: Pick<StreamListener, 'sent'> | null = null;
   protected readonly stream: Stream;
   protected readonly guard: EventGuard;
-  /** The gRPC call that gets the stream's events; null: the call is not open yet. */
-  protected listener: StreamListener | null = null;
   /** The pieces that wait for the write in progress; null: there are none. */
   #unsent: Queue<Uint8Array> | null = null;
   #isWriting = false;
@@ -37,10 +37,14 @@ export abstract class BodyStream<Stream extends Duplex> {
     this.guard = guard;
   }
 
-  protected abstract get isClosed(): boolean;
+  protected get isClosed(): boolean {
+    return this.stream.destroyed;
+  }
 
   /** Whether the client may still send. */
-  protected abstract get isReadable(): boolean;
+  protected get isReadable(): boolean {
+    return this.stream.readable;
+  }
 
   /** Called before a piece of the response with this many bytes is written. */
   protected sending(_bytes: number): void {}
@@ -77,7 +81,7 @@ export abstract class BodyStream<Stream extends Duplex> {
 
   /** Calls `finish` when the last piece of the response has been handed to Node, unless the stream
    * closes first. */
-  protected afterBody(finish: () => void): void {
+  afterBody(finish: () => void): void {
     this.#finish = finish;
     if (this.#unsent === null && !this.isClosed) finish();
   }

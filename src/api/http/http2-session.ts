@@ -415,11 +415,11 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
     this.#session.widen(bytes);
   }
 
-  protected get isClosed(): boolean {
+  protected override get isClosed(): boolean {
     return this.stream.closed || this.stream.destroyed;
   }
 
-  protected get isReadable(): boolean {
+  protected override get isReadable(): boolean {
     return this.stream.readable && !this.stream.state.remoteClose;
   }
 

@@ -4,6 +4,8 @@
  */
 
 import { frameBytesMax, recordBytesMaxDefault } from '../../base/limits.ts';
+import type { Log } from '../../base/log.ts';
+import { Meters } from '../../base/metrics/meters.ts';
 import {
   HealthDefinition,
   HealthCheckResponse_ServingStatus as health,
@@ -14,7 +16,8 @@ import { type Handlers, serviceOf } from '../auth/guarded-calls.ts';
 import { type Api, type Backend, whyNotServing } from '../common/api.ts';
 import type { Service } from '../grpc/methods.ts';
 import { reflectionServices } from '../grpc/reflection.ts';
-import { type BatchOptions, Multiplexers, type MultiplexersDeps } from './batch/multiplexers.ts';
+import { BatchConnections, type BatchOptions } from './batch/batch-connections.ts';
+import { batchMethods } from './batch/batch-methods.ts';
 import { sessionMethods } from './batch/sessions.ts';
 import { grpcError, type Methods, malformed } from './calls.ts';
 import { type ConsoleLink, clusterMethods } from './methods/cluster-methods.ts';
@@ -38,7 +41,10 @@ const serviceName = QuorateDefinition.fullName;
 const healthMillis = 500;
 
 /** The settings and dependencies of Quorate's own API. */
-export interface QuorateOptions extends BatchOptions, MultiplexersDeps {
+export interface QuorateOptions extends BatchOptions {
+  readonly log: Log;
+  /** Counts the calls for the metrics. @default they are counted where nobody reads them */
+  readonly meters?: Meters | undefined;
   /** Largest record or value, bytes. @default 1048576 */
   readonly recordBytesMax?: number;
   /** Returns a link to the web console. @default the console is off */
@@ -49,9 +55,8 @@ export interface QuorateOptions extends BatchOptions, MultiplexersDeps {
 export function quorateApi(backend: Backend, options: QuorateOptions): Api {
   const { recordBytesMax = recordBytesMaxDefault, consoleLink = () => null, log, meters } = options;
   const operations = new Operations(recordBytesMax);
-  const multiplexers = new Multiplexers(backend, options, { log, meters });
   const top = topMethods({ ...backend, log }, meters?.activity);
-  const methods: Methods = {
+  const methods: Omit<Methods, 'batch'> = {
     ...streamMethods(backend, operations),
     ...groupMethods(backend),
     ...keyMethods(backend, operations),
@@ -66,13 +71,6 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     ...top.methods,
     ...userMethods(backend),
     ...sessionMethods(backend),
-    // Batch itself needs no permission, because each call inside it is checked by the rule of its
-    // own method.
-    batch: {
-      rule: 'anyone',
-      requestBytesMax: frameBytesMax,
-      open: (call) => multiplexers.open(call),
-    },
   };
   const guard = {
     authorizer: backend.authorizer,
@@ -80,9 +78,20 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     errorOf: grpcError,
     malformed,
   } as const;
-  const own = serviceOf(guard, QuorateDefinition, methods as Handlers<QuorateDefinition>);
+  const connections = new BatchConnections(backend, options, {
+    log,
+    methods: batchMethods(guard, methods, meters ?? new Meters(backend.clock)),
+  });
+  // Batch itself needs no permission, because each call inside it is checked by the rule of its own
+  // method.
+  const batch: Methods['batch'] = {
+    rule: 'anyone',
+    requestBytesMax: frameBytesMax,
+    open: (transport) => connections.open(transport),
+  };
+  const handlers = { ...methods, batch } as Handlers<QuorateDefinition>;
+  const own = serviceOf(guard, QuorateDefinition, handlers);
   const service = own[serviceName] as Service;
-  multiplexers.carry(service);
   const jsonPaths = Object.entries(service).flatMap(([name, method]) => {
     const path = name.replace(/\B[A-Z]/g, '-$&').toLowerCase();
     return 'handle' in method ? [[`/v1/${path}`, `${serviceName}/${name}`]] : [];
@@ -96,11 +105,11 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     jsonPaths: Object.fromEntries(jsonPaths),
     isStrict: true,
     guardsRanges: true,
-    usages: () => multiplexers.usages(),
-    askToLeave: () => multiplexers.askToLeave(),
+    usages: () => connections.usages(),
+    askToLeave: () => connections.askToLeave(),
     leave: () => {
       top.stop();
-      multiplexers.leave();
+      connections.leave();
     },
   };
 }

@@ -6,6 +6,7 @@
 
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { type GrpcError, percentEncoded } from './grpc-status.ts';
 import type { Headers } from './http2-stream.ts';
 import { prefixBytes, prefixOf } from './message-splitter.ts';
 
@@ -20,10 +21,9 @@ export const batchHeaders: Headers = {
 /** The first byte of a frame that has headers instead of a message. */
 const headersFlag = 0x80;
 
-/** Encodes the gRPC status in these headers as a frame like the trailers of gRPC-Web. */
-export function statusFrameOf(headers: Headers): Uint8Array {
-  const lines = ['grpc-status', 'grpc-message'].map((name) => `${name}: ${headers[name]}\r\n`);
-  const text = utf8Bytes(lines.join(''));
+/** Encodes an error as a frame like the trailers of gRPC-Web. */
+export function statusFrameOf({ code, message }: GrpcError): Uint8Array {
+  const text = utf8Bytes(`grpc-status: ${code}\r\ngrpc-message: ${percentEncoded(message)}\r\n`);
   return joinBytes([prefixOf(text.length).fill(headersFlag, 0, 1), text]);
 }
 

@@ -1,7 +1,6 @@
 /**
  * What gRPC needs of HTTP/2: one request and its response. `node:http2` implements this interface
- * in a server (api/http/http2-session.ts), a bare socket for our library (api/http/socket-call.ts),
- * and the simulator in tests.
+ * in a server (api/http/http2-session.ts), and the simulator in tests.
  */
 
 /** HTTP headers, by their names in lower case. */

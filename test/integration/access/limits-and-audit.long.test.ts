@@ -248,6 +248,9 @@ test('the audit log has each change, rejection and failed login, and no value', 
     ' zookeeper multi znode /1 znode /2 znode /3 znode /4 noAuth',
     'ann zookeeper delete znode /a4 unknown',
   ]);
+  // A write that the state machine rejects has a log entry too, whichever way it has come.
+  const ofGroups = lines.filter(({ operation }) => operation.endsWith('Group'));
+  assert.is(ofGroups.filter(({ index }) => index > 0).length, 2);
   const remote = lines.filter(({ secret }) => !secret).map(({ from }) => from);
   assert.equal([...new Set(remote)], ['127.0.0.1']);
 });

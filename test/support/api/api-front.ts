@@ -8,7 +8,7 @@ import type { Api } from '../../../src/api/common/api.ts';
 import type { Front } from '../../../src/api/common/front.ts';
 import { ServerSession } from '../../../src/api/common/server-session.ts';
 import type { ClientPath } from '../../../src/api/grpc/methods.ts';
-import { serveStream } from '../../../src/api/quorate/batch/stream-call.ts';
+import { serveStream } from '../../../src/api/quorate/batch/local-transport.ts';
 import { type QuorateOptions, quorateApi } from '../../../src/api/quorate/quorate-api.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';

@@ -14,7 +14,8 @@ import { type GrpcError, GrpcFailure, statusCode } from '../../../proto/grpc/grp
 import type { Writable } from '../../../proto/protobuf.ts';
 import type { ReplicaApi, StateView } from '../../../replica/api.ts';
 import type { Authorizer } from '../../auth/authorizer.ts';
-import { type Handler, principalOf, type Rule } from '../../auth/guarded-calls.ts';
+import type { Rule } from '../../auth/checked-call.ts';
+import { type Handler, principalOf } from '../../auth/guarded-calls.ts';
 import { type Call, whileOpen } from '../../grpc/methods.ts';
 import { type BatchTraits, badRequest, failure, manyRows, orFail } from '../calls.ts';
 

@@ -5,7 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.ts';
-import { type Guard, serviceOf } from '../../../../src/api/auth/guarded-calls.ts';
+import type { Guard } from '../../../../src/api/auth/checked-call.ts';
+import { serviceOf } from '../../../../src/api/auth/guarded-calls.ts';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
 import { watchService } from '../../../../src/api/etcd/watch-service.ts';
 import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.ts';

@@ -1,6 +1,7 @@
 /**
- * Serves one stream of the method Batch, which carries many calls. All results of one turn of the
- * event loop return in one message. The calls begin in turn with the calls of all other clients
+ * Serves one stream of the method Batch, which carries many calls, whether it comes over a socket of
+ * the library, over HTTP/2 or from this process. All results of one turn of the event loop return in
+ * one message. The calls begin in turn with the calls of all other clients
  * (docs/adr/0039), and count in the memory budget for clients. While results cannot be sent, no new
  * call begins.
  *
@@ -12,10 +13,9 @@ import { assert } from '../../../base/assert.ts';
 import { Queue } from '../../../base/collections/queue.ts';
 import { type ErrorInfo, queuedTooLong } from '../../../base/errors.ts';
 import { loginBytesMax, readMillisMax } from '../../../base/limits.ts';
-import { forOperators, withoutLeader, withPriority } from '../../../proto/client/priority.ts';
+import { withPriority } from '../../../proto/client/priority.ts';
 import { addressesForRemote, errorForRemote } from '../../../proto/client/remote-view.ts';
 import * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import { catchFailure } from '../../../proto/grpc/grpc-status.ts';
 import {
   type Decoded,
   decodedBytes,
@@ -29,20 +29,19 @@ import { type Account, smallMessageBytes } from '../../admission/client-memory.t
 import { Principal, type Resume } from '../../auth/authorizer.ts';
 import type { Backend } from '../../common/api.ts';
 import type { RedirectedClient } from '../../common/redirects.ts';
-import { type Call, type ClientPath, isFull, type MessageReceiver } from '../../grpc/methods.ts';
-import { failure, grpcError, queuedBytesMax, shortText } from '../calls.ts';
+import {
+  type ClientPath,
+  isFull,
+  type MessageReceiver,
+  type MessageTransport,
+} from '../../grpc/methods.ts';
+import { badRequest, failure, queuedBytesMax, shortText } from '../calls.ts';
 import { BatchKeepalives } from './batch-keepalives.ts';
 import { reserveCall, type WaitingCall, WaitingCalls } from './batch-memory.ts';
+import type { BatchMethod } from './batch-methods.ts';
 import { BatchResults, type Result } from './batch-results.ts';
-import {
-  BatchedCall,
-  type BatchedCallOwner,
-  type BatchMethod,
-  type CallKind,
-  errorOfRequest,
-  kindOf,
-} from './batched-call.ts';
-import { SessionWrite } from './sessions.ts';
+import { BatchedCall, type CallKind, errorOfRequest } from './batched-call.ts';
+import { SessionWrite, type WriteOwner } from './session-write.ts';
 
 const overloaded: ErrorInfo = {
   code: 'OVERLOADED',
@@ -76,22 +75,29 @@ const overtakersPerTurnMax = 16;
 const readAheadBytesMax = 512 * 1024;
 
 /** The methods and limits that all Batch streams of a replica share. */
-export interface MultiplexerDeps extends Backend {
+export interface BatchConnectionDeps extends Backend {
   readonly methods: ReadonlyMap<string, BatchMethod>;
   readonly limits: Readonly<Record<CallKind, ClientLimit>>;
   /** The most reads of one stream that run at once, by weight. See `BatchOptions.readWeightMax`. */
   readonly readWeightMax: number;
   /** Called once, when the stream has ended. */
-  readonly ended: (multiplexer: Multiplexer) => void;
+  readonly ended: (connection: BatchConnection) => void;
 }
 
 /** The state of a Batch stream. `new`: no message has arrived. `halfClosed`: the client sends no
  * more, but awaits results. */
 type Phase = 'new' | 'open' | 'halfClosed' | 'closed';
 
+/** A read that waits for other reads of its stream to end. */
+interface WaitingRead extends Pick<WaitingCall, 'beginByMillis'> {
+  readonly call: BatchedCall;
+  readonly weight: number;
+  readonly isStale: boolean;
+}
+
 /** Serves one stream of the method Batch: begins its calls, and sends their results. */
-export class Multiplexer
-  implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, BatchedCallOwner
+export class BatchConnection
+  implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, WriteOwner
 {
   readonly client: ClientPath;
   readonly account: Account;
@@ -101,19 +107,20 @@ export class Multiplexer
   /** How many calls of each kind are open. */
   readonly open: Record<CallKind, number> = { requests: 0, follows: 0, watches: 0 };
   readonly userWatches = { size: 0 };
-  readonly #call: Call<v1.BatchResponse>;
-  readonly #deps: MultiplexerDeps;
+  readonly #transport: MessageTransport<v1.BatchResponse>;
+  readonly #deps: BatchConnectionDeps;
   /** The id of this server's cluster when the stream began, as sent in its first message; null: no
    * cluster. */
   readonly #clusterId: string | null;
   /** The server's limit of clients if this stream is beyond it, and so serves only operators.
    * Otherwise null. */
   readonly #clientsMax: number | null;
+  /** The open calls by their ids, except the writes in a session, which cannot be cancelled. */
   readonly #calls = new Map<number, BatchedCall>();
   /** `#arrived` has the calls that have not begun. `#reads` has the reads that wait for other reads
    * to end. */
   readonly #arrived: WaitingCalls;
-  readonly #reads = new Queue<(nowMillis: number) => void>();
+  readonly #reads = new Queue<WaitingRead>();
   #readWeight = 0;
   /** The last write of a session that was rejected as OVERLOADED. Its later writes get the same
    * error, because the state machine would reject them as out of order. Null: there is none. */
@@ -146,19 +153,24 @@ export class Multiplexer
   #isBackingUp = false;
 
   /** @param clientsMax the limit of clients, if the server had reached it before this stream */
-  constructor(call: Call<v1.BatchResponse>, deps: MultiplexerDeps, clientsMax: number | null) {
-    this.client = { ...call.client, isRedirected: true };
-    if (call.client.meter) call.client.meter.transport = 'library';
-    this.principal = new Principal(deps.authorizer, 'quorate.v1', call);
-    this.#call = call;
+  constructor(
+    transport: MessageTransport<v1.BatchResponse>,
+    deps: BatchConnectionDeps,
+    clientsMax: number | null,
+  ) {
+    const { client, account } = transport;
+    assert(account !== undefined, 'a stream has a connection');
+    this.client = { ...client, isRedirected: true };
+    if (client.meter) client.meter.transport = 'library';
+    this.principal = new Principal(deps.authorizer, 'quorate.v1', transport);
+    this.#transport = transport;
     this.#deps = deps;
-    assert(call.account !== undefined, 'a stream has a connection');
-    this.account = call.account;
-    this.#arrived = new WaitingCalls(call.account);
+    this.account = account;
+    this.#arrived = new WaitingCalls(account);
     this.#clientsMax = clientsMax;
     this.#clusterId = deps.replica.clusterId;
     this.#keepalives = new BatchKeepalives(deps.clock.monotonicMillis());
-    call.onDrained(() => this.#drained());
+    transport.onDrained(() => this.#drained());
     this.#send({ hello: deps.replica.serverHello() });
   }
 
@@ -173,7 +185,7 @@ export class Multiplexer
   }
 
   get queuedBytes(): number {
-    return this.#isFull ? Number.POSITIVE_INFINITY : this.#call.queuedBytes;
+    return this.#isFull ? Number.POSITIVE_INFINITY : this.#transport.queuedBytes;
   }
 
   message({ calls, seenIndex, login, clientId }: Decoded<v1.BatchRequest>): void {
@@ -190,7 +202,7 @@ export class Multiplexer
     if (this.#arrived.tryReserve()) return;
     for (const item of this.#arrived.take()) {
       if (item.method === '') this.#begin(item, nowMillis);
-      else this.#reject(item, overloaded);
+      else this.reject(item, overloaded);
     }
     this.#pump();
   }
@@ -198,12 +210,12 @@ export class Multiplexer
   /** Called when the client has ended its side of the stream. The client still gets the results of
    * its open calls. */
   ended(): void {
-    if (!this.#isClosed) this.#phase = 'halfClosed';
+    if (!this.isClosed) this.#phase = 'halfClosed';
     this.#flushLater();
   }
 
   cancelled(): void {
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     this.#phase = 'closed';
     for (const call of [...this.#calls.values()]) this.#cancel(call);
     this.#results.take();
@@ -214,7 +226,7 @@ export class Multiplexer
 
   /** Sends the client to other servers, with the reason. With `close`, also ends the stream. */
   goAway(error: ErrorInfo, addresses: readonly string[], close: boolean): void {
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     const reported = this.client.isOnThisHost ? addresses : addressesForRemote(addresses);
     // Without the address of another server, the client would only come back, so it is not sent
     // away.
@@ -230,7 +242,7 @@ export class Multiplexer
   }
 
   askToLeave(isStopping = false): void {
-    if (!this.#isClosed) this.#send({ goAway: { isStopping } });
+    if (!this.isClosed) this.#send({ goAway: { isStopping } });
   }
 
   /** Called when users or roles have changed. Ends the stream if its login is not valid any more,
@@ -244,7 +256,7 @@ export class Multiplexer
 
   /** Whether `keepAlive` would send a message. Call this regularly. */
   needsKeepalive(nowMillis: number): boolean {
-    const { isReceiving, receivedBytes = 0 } = this.#call;
+    const { isReceiving, receivedBytes = 0 } = this.#transport;
     const isHeld = this.#isChecking || this.#turn === 'awaited' || isReceiving === true;
     const otherwise = this.hasReaders ? 'event' : 'nothing';
     const expected = isHeld || this.open.requests > 0 ? 'result' : otherwise;
@@ -252,7 +264,7 @@ export class Multiplexer
   }
 
   keepAlive(): void {
-    if (!this.#isClosed && this.needsKeepalive(this.#deps.clock.monotonicMillis())) this.#send({});
+    if (!this.isClosed && this.needsKeepalive(this.#deps.clock.monotonicMillis())) this.#send({});
   }
 
   /** Called regularly. Ends a stream that lacks a required login, or that is beyond the limit of
@@ -286,17 +298,43 @@ export class Multiplexer
     this.#add({ id, error: this.#errorFor(error) });
   }
 
+  /** Queues the error of a call that was not applied. */
+  reject({ id, session, sequence }: v1.BatchCall, error: ErrorInfo): void {
+    if (session > 0 && error.code === 'OVERLOADED')
+      this.#rejectedWrite = { session, sequence, error };
+    this.fail(id, error);
+  }
+
+  applied(result: Result): void {
+    // Without memory for a large response, the stream is closed. That is safe: the client repeats
+    // the write, and its session has stored the reply.
+    const bytes = result.response?.length ?? 0;
+    const isLarge = bytes > smallMessageBytes && !this.isClosed;
+    if (isLarge && !this.account.hasUrgentRoom(bytes)) this.#close();
+    const error = result.error as ErrorInfo | undefined;
+    this.#add(error === undefined ? result : { ...result, error: this.#errorFor(error) });
+  }
+
+  saw(index: number): void {
+    if (index > this.#seenIndex) this.#seenIndex = index;
+  }
+
   /** Called once by each call when it ends. Frees the call's memory and its share of the limits. */
-  callEnded({ id, kind, weight, bytes, hasWritten }: BatchedCall): void {
-    if (hasWritten) this.#seenIndex = Math.max(this.#seenIndex, this.#deps.local.answeredIndex);
-    this.#calls.delete(id);
+  callEnded(call: BatchedCall): void {
+    const { id, kind, weight } = call;
+    if (!(call instanceof SessionWrite)) {
+      if (call.hasWritten) this.saw(this.#deps.local.answeredIndex);
+      this.#calls.delete(id);
+    }
+    this.open[kind] -= 1;
+    this.account.releaseKept(call.keptBytes);
     this.#readWeight -= weight;
-    this.#release(kind, bytes, weight > 0);
+    if (weight > 0) this.#pump();
   }
 
   #cancel(call: BatchedCall): void {
     if (this.#deps.clock.monotonicMillis() < call.waitsUntil)
-      this.account.reserveAbandoned({ transit: 0, kept: call.bytes });
+      this.account.reserveAbandoned({ transit: 0, kept: call.keptBytes });
     call.cancel();
   }
 
@@ -314,20 +352,12 @@ export class Multiplexer
     return counted;
   }
 
-  /** Frees the memory of a call that has ended.
-   * @param wasRead the call was a read, so a waiting read may begin */
-  #release(kind: CallKind, bytes: number, wasRead = false): void {
-    this.open[kind] -= 1;
-    this.account.releaseKept(bytes);
-    if (wasRead) this.#pump();
-  }
-
-  get #isClosed(): boolean {
+  get isClosed(): boolean {
     return this.#phase === 'closed';
   }
 
   get #isFull(): boolean {
-    const mustWait = isFull(this.#call, queuedBytesMax);
+    const mustWait = isFull(this.#transport, queuedBytesMax);
     this.#wasFull ||= mustWait;
     return mustWait;
   }
@@ -348,7 +378,7 @@ export class Multiplexer
       token,
     });
     this.principal = principal;
-    const resume = this.#wait((error) => {
+    const resume = this.holdCalls((error) => {
       if (error !== null) this.goAway(error, replica.otherAddresses(), true);
     });
     local.catchUpIfLed(() => {
@@ -366,9 +396,7 @@ export class Multiplexer
     });
   }
 
-  /** Holds back all calls during a check of permissions.
-   * @returns a function to call after the check, which calls `then` and resumes the calls */
-  readonly #wait = (then: Resume): Resume => {
+  holdCalls(then: Resume): Resume {
     this.#isChecking = true;
     return (error) => {
       this.#deps.clock.afterTurn(() => {
@@ -377,7 +405,7 @@ export class Multiplexer
         this.#pump();
       });
     };
-  };
+  }
 
   /** Queues the stream to begin its waiting calls, in turn with all other clients. They begin at
    * once unless the server is overloaded. Also pauses or resumes the reading of the stream. */
@@ -388,16 +416,16 @@ export class Multiplexer
     }
     // A call may end while `#takeTurn` begins it, which leads here. `#takeTurn` calls this method
     // again at its end.
-    if (this.#isClosed || this.#turn === 'given') return;
+    if (this.isClosed || this.#turn === 'given') return;
     // A login has no result, so without this flush a half-closed stream might never end.
     if (this.#phase === 'halfClosed') this.#flushLater();
     const bytesMax = this.#turn === 'awaited' ? readAheadBytesMax : 0;
-    this.#call.setPaused(this.#isChecking || this.#arrived.bytes > bytesMax);
+    this.#transport.setPaused(this.#isChecking || this.#arrived.bytes > bytesMax);
   }
 
   /** What may begin next: a read that has waited for other reads, a new call, or nothing (null). */
   #next(): 'read' | 'call' | null {
-    if (this.#isClosed || this.#isFull) return null;
+    if (this.isClosed || this.#isFull) return null;
     if (this.#reads.length > 0 && this.#readWeight < this.#deps.readWeightMax) return 'read';
     return this.#isChecking || this.#arrived.length === 0 ? null : 'call';
   }
@@ -409,7 +437,7 @@ export class Multiplexer
     this.#turn = 'given';
     for (let next = this.#next(); next !== null; next = this.#next()) {
       const nowMillis = clock.monotonicMillis();
-      if (next === 'read') this.#reads.shift()?.(nowMillis);
+      if (next === 'read') this.#beginRead(this.#reads.shift() as WaitingRead, nowMillis);
       else this.#begin(this.#arrived.shift(), nowMillis);
       if (this.account.mustPause()) break;
     }
@@ -445,29 +473,23 @@ export class Multiplexer
       const message = method ? `a call with id ${id} is open` : 'a batch has no such method';
       return this.fail(id, { code: 'BAD_REQUEST', message });
     }
-    this.usesData ||= !forOperators.has(name);
-    this.#isBackingUp &&= forOperators.has(name);
-    const kind = kindOf(name, method);
-    const rejection = this.#login?.error ?? this.#overload(item, kind, nowMillis);
-    if (rejection !== null) return this.#reject(item, rejection);
+    this.usesData ||= !method.isForOperators;
+    this.#isBackingUp &&= method.isForOperators;
+    const rejection = this.#login?.error ?? this.#overload(item, method, nowMillis);
+    if (rejection !== null) return this.reject(item, rejection);
     try {
       if (item.session > 0) this.#write(item, method);
-      else this.#serve(item, method, kind);
+      else this.#serve(item, method);
     } catch (error) {
-      this.#reject(item, errorOfRequest(error));
+      this.reject(item, errorOfRequest(error));
     }
   }
 
-  #reject({ id, session, sequence }: v1.BatchCall, error: ErrorInfo): void {
-    if (session > 0 && error.code === 'OVERLOADED')
-      this.#rejectedWrite = { session, sequence, error };
-    this.fail(id, error);
-  }
-
   /** The error if a limit or an overload keeps a call from beginning; null: the call may begin. */
-  #overload(item: WaitingCall, kind: CallKind, nowMillis: number): ErrorInfo | null {
-    const { method: name, session, sequence } = item;
-    if (this.#clientsMax !== null && !forOperators.has(name)) return this.#serverFullError();
+  #overload(item: WaitingCall, method: BatchMethod, nowMillis: number): ErrorInfo | null {
+    const { session, sequence } = item;
+    const { name, kind } = method;
+    if (this.#clientsMax !== null && !method.isForOperators) return this.#serverFullError();
     // Status and Members are answered even by an overloaded server, so that operators can find the
     // cause.
     if (name === 'Status' || name === 'Members') {
@@ -489,74 +511,65 @@ export class Multiplexer
     return { code: 'OVERLOADED', message, expected: most };
   }
 
-  #serve(item: WaitingCall, method: BatchMethod, kind: CallKind): void {
-    const { id, credit, request: bytes } = item;
+  #serve({ id, credit, request: bytes, beginByMillis }: WaitingCall, method: BatchMethod): void {
+    const { kind, plain: checked, response, reads } = method;
     const request = decodeRequest(method.request, bytes) as never;
+    const requestBytes = bytes.length;
     // A watch or follow counts three times its request, because its keys are also kept as text, and
     // in an index.
-    const moreBytes = kind === 'requests' ? decodedBytes(request) : 2 * bytes.length;
-    const held = this.#reserve(kind, bytes.length + moreBytes);
-    const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
+    const moreBytes = kind === 'requests' ? decodedBytes(request) : 2 * requestBytes;
+    const keptBytes = this.#reserve(kind, requestBytes + moreBytes);
+    const meter = kind === 'requests' ? method.meter : null;
+    const init = { id, kind, checked, response, meter, credit, requestBytes, keptBytes };
+    const call = new BatchedCall(this, init, request);
     const { stale, maxStalenessMillis } = request as Partial<v1.GetRequest>;
-    call.isLocal = kind === 'requests' && (stale === true || withoutLeader.has(item.method));
-    call.movedBytes = bytes.length;
+    call.isLocal = kind === 'requests' && (stale === true || !method.needsLeader);
     if (kind !== 'requests') call.waitsUntil = this.#deps.clock.monotonicMillis() + readMillisMax;
     this.#calls.set(id, call);
-    const handle = (error: ErrorInfo | null = null): void => {
-      if (call.isClosed) return;
-      if (error !== null) call.fail(grpcError(error));
-      else
-        catchFailure(
-          () => method.handle(request, call),
-          (thrown) => call.fail(thrown),
-        );
-    };
-    const { replica } = this.#deps;
-    const handleWhenSeen = (): void => {
-      if (this.#seenIndex <= replica.appliedIndex) handle();
-      else replica.whenApplied(this.#seenIndex, call.whileOpen(handle));
-    };
-    const { reads, sendsMany } = method;
     // A follow waits until this server has applied all that the client has seen. A server that is
     // behind may still have a stream that the client has deleted.
-    if (kind === 'follows' && sendsMany) return handleWhenSeen();
-    if (reads === undefined) return handle();
-    call.repeat = handle;
-    this.#reads.push((nowMillis) => {
-      if (call.isClosed) return;
-      if (nowMillis > item.beginByMillis) return handle(queuedTooLong);
-      call.weight = reads(request) ? 1 : rowsWeight;
-      this.#readWeight += call.weight;
-      // Only a stale read must wait for what the client has seen. A linearizable read includes all
-      // earlier commits anyway.
-      if (stale === true || maxStalenessMillis != null) handleWhenSeen();
-      else handle();
-    });
+    if (kind === 'follows' && method.sendsMany) return this.#startWhenSeen(call);
+    if (reads === undefined) return call.start();
+    call.isRepeatable = true;
+    // Only a stale read must wait for what the client has seen. A linearizable read includes all
+    // earlier commits anyway.
+    const isStale = stale === true || maxStalenessMillis != null;
+    this.#reads.push({ call, beginByMillis, isStale, weight: reads(request) ? 1 : rowsWeight });
+  }
+
+  #beginRead({ call, beginByMillis, isStale, weight }: WaitingRead, nowMillis: number): void {
+    if (call.isClosed) return;
+    if (nowMillis > beginByMillis) return call.start(queuedTooLong);
+    call.weight = weight;
+    this.#readWeight += weight;
+    if (isStale) this.#startWhenSeen(call);
+    else call.start();
+  }
+
+  #startWhenSeen(call: BatchedCall): void {
+    const { replica } = this.#deps;
+    if (this.#seenIndex <= replica.appliedIndex) call.start();
+    else replica.whenApplied(this.#seenIndex, (error) => call.start(error));
   }
 
   #write(item: v1.BatchCall, method: BatchMethod): void {
-    const write = new SessionWrite(this.#deps, this.principal, item, method);
-    const held = this.#reserve('requests', item.request.length + decodedBytes(write.request ?? {}));
-    const execute = (error: ErrorInfo | null): void => {
-      if (this.#isClosed) return this.#release('requests', held);
-      // The encoded command is a second copy of the request, and is counted too. While such copies
-      // fill the client's share of the memory, its stream is not read.
-      this.account.reserve(item.request.length);
-      write.execute(error, this.client, (result) => {
-        const { response, isApplied, isSkipped, index } = result;
-        this.account.release(item.request.length);
-        this.#seenIndex = Math.max(this.#seenIndex, index);
-        // Without memory for a large response, the stream is closed. That is safe: the client
-        // repeats the write, and its session has stored the reply.
-        const isLarge = !this.#isClosed && response && response.length > smallMessageBytes;
-        if (isLarge && !this.account.hasUrgentRoom(response.length)) this.#close();
-        const failed = result.error && this.#errorFor(result.error);
-        if (result.error && !isApplied) this.#reject(item, result.error);
-        else this.#add({ id: item.id, response, error: failed, isApplied, isSkipped });
-        this.#release('requests', held);
-      });
-    };
-    write.admit(this.#wait, execute);
+    const { id, skip, request: bytes } = item;
+    const { inSession, response } = method;
+    if (inSession === null) throw badRequest(`${method.name} has no session: it is no write`);
+    const request = (skip ? {} : decodeRequest(method.request, bytes)) as never;
+    const init = {
+      id,
+      kind: 'requests',
+      checked: skip ? inSession.skip : inSession.write,
+      response,
+      meter: method.meter,
+      credit: 0,
+      requestBytes: bytes.length,
+      keptBytes: this.#reserve('requests', bytes.length + decodedBytes(request)),
+      item,
+      method,
+    } as const;
+    new SessionWrite(this, init, request).start();
   }
 
   #serverFullError(): ErrorInfo {
@@ -573,7 +586,7 @@ export class Multiplexer
   /** Queues a result. All results of one turn of the event loop are sent in one message, unless
    * they are large. */
   #add(result: Result, message?: object): void {
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     this.#results.add(result, message);
     if (this.#results.bytes >= queuedBytesMax) this.#flush();
     this.#flushLater();
@@ -595,7 +608,7 @@ export class Multiplexer
   /** Sends the queued results, with the index of the newest state that they may show. The client
    * passes that index on when it moves to another server. */
   #flush(): void {
-    if (this.#isClosed || this.#results.bytes === 0) return;
+    if (this.isClosed || this.#results.bytes === 0) return;
     this.#seenIndex = Math.max(this.#seenIndex, this.#deps.replica.appliedIndex);
     const shownIndex = this.#seenIndex === this.#reportedIndex ? 0 : this.#seenIndex;
     this.#reportedIndex = this.#seenIndex;
@@ -603,11 +616,13 @@ export class Multiplexer
   }
 
   #send(message: Writable<v1.BatchResponse>): void {
-    const [call, isStatusNew] = [this.#call, this.#isStatusNew];
+    const { receivedBytes = 0 } = this.#transport;
+    const isStatusNew = this.#isStatusNew;
     const nowMillis = this.#deps.clock.monotonicMillis();
     const { overloadMillis } = this.account;
-    const more = this.#keepalives.sending(overloadMillis, call.receivedBytes ?? 0, nowMillis);
-    call.send(more !== null || isStatusNew ? { ...message, ...more, isStatusNew } : message);
+    const more = this.#keepalives.sending(overloadMillis, receivedBytes, nowMillis);
+    const isPlain = more === null && !isStatusNew;
+    this.#transport.send(isPlain ? message : { ...message, ...more, isStatusNew });
     this.#isStatusNew = false;
   }
 
@@ -621,7 +636,7 @@ export class Multiplexer
   /** Sends the queued results, and ends the stream. */
   #close(): void {
     this.#flush();
-    this.#call.end();
+    this.#transport.end();
     this.cancelled();
   }
 }

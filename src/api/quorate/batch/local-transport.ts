@@ -1,6 +1,6 @@
 /**
- * Serves a call of Batch whose messages come as the frames of a `ClientStream`, without HTTP/2:
- * from a client in the server's process, or in the simulator.
+ * Carries the messages of a `BatchConnection` as the frames of a `ClientStream`: for a client in the
+ * server's process, or in the simulator.
  */
 
 import { Queue } from '../../../base/collections/queue.ts';
@@ -10,10 +10,14 @@ import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.ts
 import type { ClientStream } from '../../../transport/transport.ts';
 import type { Account } from '../../admission/client-memory.ts';
 import type { Api } from '../../common/api.ts';
-import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../../grpc/methods.ts';
-import { unused } from './batched-call.ts';
+import type {
+  ClientPath,
+  MessageReceiver,
+  MessageTransport,
+  TransportMethod,
+} from '../../grpc/methods.ts';
 
-/** Serves a `ClientStream` as a call of Batch until it ends. Closes the stream at once if none of
+/** Serves a `ClientStream` as a `BatchConnection` until it ends. Closes the stream at once if none of
  * the APIs is Quorate's.
  * @param account a new memory account, which is closed with the stream
  * @param closed called once, when the stream has ended */
@@ -28,15 +32,17 @@ export function serveStream(
   if (service === undefined) {
     stream.close();
     closed();
-  } else new StreamCall(service['Batch'] as StreamMethod, stream, client, account).begin(closed);
+    return;
+  }
+  new LocalTransport(service['Batch'] as TransportMethod, stream, client, account).begin(closed);
 }
 
-class StreamCall implements Call<never> {
+class LocalTransport implements MessageTransport<never> {
   readonly client: ClientPath;
   readonly account: Account;
   readonly token = undefined;
   isClosed = false;
-  readonly #method: StreamMethod;
+  readonly #method: TransportMethod;
   readonly #stream: ClientStream;
   readonly #received = new Queue<Uint8Array>();
   #receiver: MessageReceiver<never> | null = null;
@@ -47,7 +53,7 @@ class StreamCall implements Call<never> {
   #isDelivering = false;
   #drained: () => void = () => undefined;
 
-  constructor(method: StreamMethod, stream: ClientStream, client: ClientPath, account: Account) {
+  constructor(method: TransportMethod, stream: ClientStream, client: ClientPath, account: Account) {
     this.#method = method;
     this.#stream = stream;
     this.client = client;
@@ -97,15 +103,10 @@ class StreamCall implements Call<never> {
     this.#stream.close();
   }
 
-  /** Ends the call. The error is dropped, because a `ClientStream` cannot carry a gRPC status. */
+  /** Ends the connection. The error is dropped, because a `ClientStream` cannot carry a gRPC status. */
   fail(): void {
     this.end();
   }
-
-  readonly onCancelled = unused;
-  readonly reply = unused;
-  readonly beginReply = unused;
-  readonly sendPart = unused;
 
   /** Tries to send the waiting responses. @returns whether all are sent */
   #flush(): boolean {

@@ -5,7 +5,6 @@
 import type { Timer } from '../../../base/clock.ts';
 import type { ErrorInfo } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
-import { Meters } from '../../../base/metrics/meters.ts';
 import type { Usage } from '../../../base/metrics/usage.ts';
 import { Pacer } from '../../../base/pacer.ts';
 import { isFit } from '../../../proto/client/fit-members.ts';
@@ -13,10 +12,10 @@ import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.
 import { ClientLimit } from '../../admission/client-limit.ts';
 import type { Backend } from '../../common/api.ts';
 import { Redirects } from '../../common/redirects.ts';
-import type { Call, Service } from '../../grpc/methods.ts';
+import type { MessageTransport } from '../../grpc/methods.ts';
 import { grpcError } from '../calls.ts';
-import { type BatchMethod, withFurtherRequests } from './batched-call.ts';
-import { Multiplexer, type MultiplexerDeps } from './multiplexer.ts';
+import { BatchConnection, type BatchConnectionDeps } from './batch-connection.ts';
+import type { BatchMethod } from './batch-methods.ts';
 
 /** The limits for the clients of Batch. */
 export interface BatchOptions {
@@ -76,45 +75,42 @@ const tooMany: ErrorInfo = {
   message: 'this server has too many clients: use another server, or end some clients',
 };
 
-/** The log and the metrics that the Batch streams use, besides their `Backend`. */
-export interface MultiplexersDeps {
+/** What the Batch streams use, besides their `Backend`. */
+export interface BatchConnectionsDeps {
   readonly log: Log;
-  /** Counts the calls for the metrics. @default they are counted where nobody reads them */
-  readonly meters?: Meters | undefined;
+  readonly methods: ReadonlyMap<string, BatchMethod>;
 }
 
 /** Serves all streams of the method Batch at one replica. */
-export class Multiplexers {
+export class BatchConnections {
   readonly #settings: Required<BatchOptions>;
-  readonly #deps: MultiplexerDeps & MultiplexersDeps;
-  readonly #methods = new Map<string, BatchMethod>();
+  readonly #deps: BatchConnectionDeps & BatchConnectionsDeps;
   readonly #redirects: Redirects;
   /** Spreads keepalives over several turns of the event loop, so that keepalives for thousands of
    * clients do not delay Raft's heartbeats. */
   readonly #keepalivePacer: Pacer;
   readonly #stopChecks: () => void;
   /** The open streams, each with the time at which it began, monotonic milliseconds. */
-  readonly #open = new Map<Multiplexer, number>();
+  readonly #open = new Map<BatchConnection, number>();
   #timer: Timer | null = null;
   #rejected = 0;
   /** Called when a stream has ended; set while clients move away before a stop. */
   #moved: (() => void) | null = null;
 
-  constructor(backend: Backend, options: BatchOptions, deps: MultiplexersDeps) {
+  constructor(backend: Backend, options: BatchOptions, deps: BatchConnectionsDeps) {
     const settings = { ...batchDefaults, ...options };
     this.#settings = settings;
     this.#deps = {
       ...backend,
       ...deps,
-      methods: this.#methods,
       readWeightMax: settings.readWeightMax,
       limits: {
         requests: new ClientLimit('client-requests', settings.inflightRequestsMax),
         follows: new ClientLimit('client-follows', settings.followsMax),
         watches: new ClientLimit('client-watches', settings.watchesMax),
       },
-      ended: (multiplexer) => {
-        this.#open.delete(multiplexer);
+      ended: (connection) => {
+        this.#open.delete(connection);
         this.#moved?.();
       },
     };
@@ -125,43 +121,30 @@ export class Multiplexers {
     // This listener must run before the listeners of single calls, which would fail each watch for
     // good. A client whose stream ends logs in again, and resumes its watches.
     this.#stopChecks = replica.onAuthChanged(() => {
-      for (const multiplexer of [...this.#open.keys()]) multiplexer.authChanged();
+      for (const connection of [...this.#open.keys()]) connection.authChanged();
     });
   }
 
-  /** Registers the methods of a service that have one request, and Join, so that Batch streams can
-   * carry their calls. */
-  carry(service: Service): void {
-    const meterOf = (this.#deps.meters ?? new Meters(this.#deps.clock)).protocol('batch');
-    for (const [name, method] of Object.entries(service)) {
-      if ('open' in method && name !== 'Join') continue;
-      this.#methods.set(name, {
-        ...('open' in method ? withFurtherRequests(method) : method),
-        // The meter is created lazily, so that a method appears in the metrics only after its first
-        // call.
-        get meter() {
-          return meterOf(name);
-        },
-      });
-    }
-  }
-
   /** Serves a new stream of the method Batch, or fails it if the client cannot be let in. */
-  open(call: Call<BatchResponse>): Multiplexer {
+  open(transport: MessageTransport<BatchResponse>): BatchConnection {
     const { clientsMax, operatorsMax } = this.#settings;
     const { size } = this.#open;
-    if (call.client.needsLogin && !this.#deps.authorizer.mayHaveUsers)
-      call.fail(grpcError(needsProof));
+    if (transport.client.needsLogin && !this.#deps.authorizer.mayHaveUsers)
+      transport.fail(grpcError(needsProof));
     else if (size >= clientsMax + operatorsMax) {
       this.#deps.log.warn({ streams: size }, 'client rejected: too many client connections');
       this.#rejected += 1;
-      call.fail(grpcError(tooMany));
+      transport.fail(grpcError(tooMany));
     }
-    const multiplexer = new Multiplexer(call, this.#deps, size >= clientsMax ? clientsMax : null);
-    if (call.isClosed) return multiplexer;
-    this.#open.set(multiplexer, this.#deps.clock.monotonicMillis());
+    const connection = new BatchConnection(
+      transport,
+      this.#deps,
+      size >= clientsMax ? clientsMax : null,
+    );
+    if (transport.isClosed) return connection;
+    this.#open.set(connection, this.#deps.clock.monotonicMillis());
     if (this.#timer === null) this.#checkLater();
-    return multiplexer;
+    return connection;
   }
 
   usages(): readonly Usage[] {
@@ -182,11 +165,11 @@ export class Multiplexers {
     const { members, self } = replica.status();
     const hasOthers = members.some((one) => one.memberId !== self.memberId && isFit(one));
     const asked = [...this.#open.keys()].filter(({ usesData }) => usesData && hasOthers);
-    for (const multiplexer of asked) multiplexer.askToLeave(true);
+    for (const connection of asked) connection.askToLeave(true);
     const { promise, resolve } = Promise.withResolvers<void>();
     const late = clock.after(moveMillisMax, resolve);
     this.#moved = () => {
-      while (asked.length > 0 && !this.#open.has(asked.at(-1) as Multiplexer)) asked.pop();
+      while (asked.length > 0 && !this.#open.has(asked.at(-1) as BatchConnection)) asked.pop();
       if (asked.length === 0) resolve();
     };
     this.#moved();
@@ -198,7 +181,7 @@ export class Multiplexers {
     const addresses = this.#deps.replica.otherAddresses();
     this.#stopChecks();
     this.#timer?.cancel();
-    for (const multiplexer of [...this.#open.keys()]) multiplexer.goAway(stopping, addresses, true);
+    for (const connection of [...this.#open.keys()]) connection.goAway(stopping, addresses, true);
   }
 
   #checkLater(): void {
@@ -206,10 +189,10 @@ export class Multiplexers {
     this.#timer = clock.after(checkMillis, () => {
       this.#timer = null;
       const nowMillis = clock.monotonicMillis();
-      for (const [multiplexer, cameAt] of this.#open) {
-        if (multiplexer.needsKeepalive(nowMillis))
-          this.#keepalivePacer.run(() => multiplexer.keepAlive());
-        multiplexer.check(nowMillis - cameAt);
+      for (const [connection, cameAt] of this.#open) {
+        if (connection.needsKeepalive(nowMillis))
+          this.#keepalivePacer.run(() => connection.keepAlive());
+        connection.check(nowMillis - cameAt);
       }
       this.#redirects.check(this.#open);
       if (this.#open.size > 0) this.#checkLater();
