@@ -78,7 +78,7 @@ async function addressOf(url: string, flags: TlsFlags): Promise<SourceAddress> {
     throw new UsageError('certificates need TLS: let --from begin with https://');
   }
   const [name = '', ...rest] = (process.env['ETCDCTL_USER'] ?? '').split(':');
-  const password = process.env['ETCDCTL_PASSWORD'] ?? rest.join(':');
+  const password = process.env['ETCDCTL_PASSWORD'] || rest.join(':');
   return { url, tls, ...(name === '' ? {} : { user: { name, password } }) };
 }
 

@@ -216,7 +216,8 @@ class LocalCluster {
     // a server at this address.
     if (peers.length === 0) args.push('--leader');
     else args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);
-    const environment = Object.entries({ QUORATE_LOG_LEVEL: 'error', ...process.env }).filter(
+    const QUORATE_LOG_LEVEL = process.env['QUORATE_LOG_LEVEL'] || 'error';
+    const environment = Object.entries({ ...process.env, QUORATE_LOG_LEVEL }).filter(
       ([name]) => !name.startsWith('QUORATE_') || settings.includes(name),
     );
     const child = startOwnProgram(['start', ...args, '--no-mdns'], {

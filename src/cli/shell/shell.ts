@@ -121,6 +121,8 @@ function interrupted(readline: Interface): void {
   readline.prompt();
 }
 
+/** The path of the history. An empty variable names no file, so that nothing is kept: that is how
+ * people turn a shell's history off. */
 function historyFile(): string {
   return process.env['QUORATE_HISTORY'] ?? join(homedir(), '.quorate_history');
 }

@@ -91,7 +91,7 @@ function writeNow(text: string): boolean {
 function formForPeople(isTerminal: boolean): (line: string) => string {
   const pretty = createRequire(import.meta.url)('pino-pretty') as typeof import('pino-pretty');
   const format = pretty.prettyFactory({
-    colorize: isTerminal && process.env['NO_COLOR'] === undefined,
+    colorize: isTerminal && !process.env['NO_COLOR'],
     ignore: 'name',
     // Times stay in ISO 8601, the same format as in JSON logs.
     translateTime: false,

@@ -38,8 +38,9 @@ export class EtcdSettings {
   /** @throws QuorateError BAD_REQUEST for a word that is no flag, or a file that is no YAML */
   constructor(args: readonly string[], environment: Environment) {
     for (const [name, value] of Object.entries(environment)) {
-      if (name.startsWith('ETCD_'))
-        this.#set(name.slice(5).toLowerCase().replaceAll('_', '-'), value);
+      // For etcd an empty variable is unset, and images export all of theirs, also unused ones.
+      if (!name.startsWith('ETCD_') || !value) continue;
+      this.#set(name.slice(5).toLowerCase().replaceAll('_', '-'), value);
     }
     for (let at = 0; at < args.length; at++) {
       const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(args[at] as string) ?? [];

@@ -36,6 +36,22 @@ test('without flags, it has the ports and the directory of etcd', () => {
   assert.equal(translated(''), { flags: { ...flags, ...ports }, warnings: [] });
 });
 
+test('an empty variable is unset, whatever its name', () => {
+  const variableOf = (flag: string) => `ETCD_${flag.toUpperCase().replaceAll('-', '_')}`;
+  const flags = ['config-file', ...Object.keys(usedFlags), ...rejectedFlags, ...namedFlags];
+  const environment = Object.fromEntries(flags.map((flag) => [variableOf(flag), '']));
+  assert.is(environment['ETCD_NAME'], '');
+  assert.equal(translated('', { environment }), translated(''));
+});
+
+test('an empty variable with the old name of a setting leaves the new one as it is', () => {
+  const environment = {
+    ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL: '5s',
+    ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: '',
+  };
+  assert.is(translated('', { environment }).flags.watchProgressNotifyInterval, 5000);
+});
+
 test('a static pod is translated, and the rest is named', () => {
   const pod = `--advertise-client-urls=https://cp1.example:2379 --cert-file=s.crt --key-file s.key
     --client-cert-auth=true --trusted-ca-file=ca.crt --data-dir=/nowhere --name=cp1
