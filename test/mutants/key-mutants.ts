@@ -88,7 +88,7 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'draft-without-its-deletions',
     file: 'src/state/keys/key-answers.ts',
-    from: 'draft.deleted.add(spanOf(op));',
+    from: 'draft.delete(spanOf(op));',
     to: 'continue;',
     killer: { file: 'unit/state/keys/key-answers.test.ts', test: 'a random transaction' },
     why: 'a transaction writes, and returns only a part of a range that a deletion has moved',

@@ -3,28 +3,22 @@
  * rest of a range only while the keys exist, and the transaction itself may delete them.
  *
  * The store cannot undo a write, so the transaction is first tried on a draft of its changes.
- * Invariant: each range finds exactly the keys there that it will find in the store.
+ * Invariant: each range finds exactly the keys there that it will find in the store. It reads no
+ * more of them than it will there, so the limit on work (key-work.ts) holds for the draft too.
  */
 
-import sortedBTree from 'sorted-btree';
 import type { ErrorInfo } from '../../base/errors.ts';
 import { keysAnsweredMax } from '../../base/limits.ts';
 import { type ByteText, byteText } from '../../base/text/byte-text.ts';
 import type { DeleteRangeOp, PutOp, RangeOp } from '../commands/key-commands.ts';
+import { KeyDraft } from './key-draft.ts';
 import { bytesIn, isAskedFor, orderOf, ValueOrder } from './key-scan.ts';
-import { SpanSet, spanOf } from './key-span.ts';
+import { spanOf } from './key-span.ts';
 import type { KeyValues } from './key-values.ts';
 import { type KeyVersion, nextVersion } from './key-version.ts';
 
 /** An operation that reads or changes keys. */
 export type DraftOp = RangeOp | DeleteRangeOp | Pick<PutOp, 'op' | 'key' | 'value'>;
-
-/** The changes of a transaction so far. No transaction may put a key after deleting it
- * (key-validation.ts), so a key that is in both is deleted. */
-class Draft {
-  readonly written = new sortedBTree.default<ByteText, KeyVersion>();
-  readonly deleted = new SpanSet();
-}
 
 /** The error for ranges that do not fit their answer. */
 export const tooLargeRanges: ErrorInfo = {
@@ -35,16 +29,18 @@ export const tooLargeRanges: ErrorInfo = {
 /** Returns `tooLargeRanges`, or null if all ranges fit.
  * @param replyBytes the room in the reply, for ranges without limits of their own */
 export function validateRanges(keys: KeyValues, ops: readonly DraftOp[], replyBytes: number) {
-  const draft = new Draft();
+  const { reader, history } = keys;
+  const draft = new KeyDraft(reader, history.end);
   let [count, bytes] = [0, 0];
   for (const op of ops.slice(0, ops.findLastIndex((each) => each.op === 'range') + 1)) {
     const key = byteText(op.key);
-    if (op.op === 'put') draft.written.set(key, versionAfter(keys, key, op.value));
-    else if (op.op === 'deleteRange') draft.deleted.add(spanOf(op));
+    if (op.op === 'put') draft.put(versionAfter(keys, key, op.value));
+    else if (op.op === 'deleteRange') draft.delete(spanOf(op));
     else if (!op.countOnly) {
       const keysMax = op.whole ? op.whole.keysMax - count : keysAnsweredMax;
       const bytesMax = op.whole?.bytesMax ?? replyBytes;
-      const found = answerOf(keys, op, op.revision ? new Draft() : draft, { keysMax, bytesMax });
+      const seen = op.revision ? new KeyDraft(reader, history.positionOf(op.revision + 1)) : draft;
+      const found = answerOf(keys, op, seen, { keysMax, bytesMax });
       count += found.length;
       for (const version of found) bytes += bytesIn(op, version);
       if (found.length > keysMax || bytes > bytesMax) return tooLargeRanges;
@@ -63,39 +59,16 @@ function versionAfter(keys: KeyValues, key: ByteText, value: Uint8Array | null):
 }
 
 /** The keys that a range returns. If they exceed `most`, then only enough of them to exceed it. */
-function answerOf(keys: KeyValues, op: RangeOp, draft: Draft, most: Required<RangeOp>['whole']) {
-  const [{ written, deleted }, { from, end }] = [draft, spanOf(op)];
+function answerOf(keys: KeyValues, op: RangeOp, draft: KeyDraft, most: Required<RangeOp>['whole']) {
   const found: KeyVersion[] = [];
-  // The first keys of the answer are among the first keys of these two sources.
-  const addFirst = (versions: Iterable<KeyVersion>, isGone: (key: ByteText) => unknown): void => {
-    let [count, bytes] = [0, 0];
-    for (const version of versions) {
-      if (isGone(version.key) || !isAskedFor(version, op)) continue;
-      found.push(version);
-      bytes += bytesIn(op, version);
-      const isEnough = ++count === op.limit || count > most.keysMax || bytes > most.bytesMax;
-      if (isEnough && op.sortBy === 'key') return;
-    }
-  };
-  const own = written.getRange(from, end ?? written.maxKey() ?? '', end === null).map(([, v]) => v);
-  addFirst(op.descending ? own.reverse() : own, (key) => deleted.spanWith(key));
-  addFirst(undeleted(keys, op, deleted), (key) => written.has(key));
-  return op.limit ? found.sort(orderOf(op, new ValueOrder(keys.reader))).slice(0, op.limit) : found;
-}
-
-/** Yields the stored keys of a range, in its direction. It jumps over deleted spans, because a
- * deletion counts as little work, however many keys it has (key-work.ts). */
-function* undeleted({ reader, history }: KeyValues, op: RangeOp, deleted: SpanSet) {
-  const position = op.revision === 0 ? history.end : history.positionOf(op.revision + 1);
-  const spans = [spanOf(op)];
-  for (const span of spans) {
-    for (const version of reader.list(span, position, op.descending ? 'descending' : 'ascending')) {
-      const gone = version && deleted.spanWith(version.key);
-      if (version && !gone) yield version;
-      if (!gone || gone.end === `${gone.from}\0`) continue;
-      if (op.descending) spans.push({ ...span, end: gone.from });
-      else if (gone.end !== null) spans.push({ ...span, from: gone.end });
-      break;
-    }
+  let bytes = 0;
+  for (const version of draft.list(spanOf(op), op.descending ? 'descending' : 'ascending')) {
+    if (!isAskedFor(version, op)) continue;
+    found.push(version);
+    bytes += bytesIn(op, version);
+    const isEnough =
+      found.length === op.limit || found.length > most.keysMax || bytes > most.bytesMax;
+    if (isEnough && op.sortBy === 'key') return found;
   }
+  return op.limit ? found.sort(orderOf(op, new ValueOrder(keys.reader))).slice(0, op.limit) : found;
 }

@@ -1,0 +1,123 @@
+/**
+ * The draft of a transaction lists the keys that the store will have, and a range with a limit reads
+ * few keys of it, however many keys the transaction changes.
+ */
+
+import sortedBTree from 'sorted-btree';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../../../src/base/rng.ts';
+import type { KeyOp } from '../../../../src/state/commands/key-commands.ts';
+import { KeyDraft } from '../../../../src/state/keys/key-draft.ts';
+import { isWithin, type KeySpan } from '../../../../src/state/keys/key-span.ts';
+import type { KeyVersion } from '../../../../src/state/keys/key-version.ts';
+import { sample } from '../../../soak.ts';
+import { put, range, remove, txn } from '../../../support/state/key-ops.ts';
+import { Store } from '../key-store.ts';
+
+const keyOf = (number: number): string => `k${String(number).padStart(4, '0')}`;
+
+test('after random changes, each range has the keys of a plain map', () => {
+  for (let seed = 1; seed <= sample(30, 2000); seed++) {
+    const rng = new Rng(seed);
+    const store = new Store(seed % 2 === 0 ? 'tiny' : 'usual');
+    const anyKey = (): string => keyOf(rng.below(120));
+    for (let step = 0; step < 150; step++) {
+      store.perform(rng.below(5) === 0 ? remove(anyKey()) : put(anyKey(), ''));
+    }
+    const { reader, history } = store.keys;
+    const draft = new KeyDraft(reader, history.end);
+    const stored = reader.list({ from: '', end: null }).filter((version) => version !== null);
+    const plain = new Map(stored.map(({ key, modRevision }) => [key, modRevision]));
+    const deleted: KeySpan[] = [];
+    for (let step = 0; step < 400; step++) {
+      const first = rng.below(120);
+      const key = keyOf(first);
+      const kind = rng.below(20);
+      if (kind < 3 && !deleted.some((span) => isWithin(key, span))) {
+        draft.put({ key, modRevision: -1 } as KeyVersion);
+        plain.set(key, -1);
+      } else if (kind < 12) {
+        const span = { from: key, end: kind === 3 ? keyOf(first + rng.below(15)) : `${key}\0` };
+        draft.delete(span);
+        deleted.push(span);
+        for (const each of plain.keys()) if (isWithin(each, span)) plain.delete(each);
+      } else {
+        const span = { from: kind % 2 === 0 ? key : '', end: kind < 16 ? anyKey() : null };
+        const direction = rng.below(2) === 0 ? 'ascending' : 'descending';
+        const limit = 1 + rng.below(60);
+        const expected = [...plain.keys()].filter((each) => isWithin(each, span)).sort();
+        if (direction === 'descending') expected.reverse();
+        const listed = draft.list(span, direction).take(limit);
+        assert.equal(
+          listed.map((version) => [version.key, version.modRevision]).toArray(),
+          expected.slice(0, limit).map((each) => [each, plain.get(each)]),
+          `seed ${seed}, step ${step}`,
+        );
+      }
+    }
+  }
+});
+
+const numbers = Array.from({ length: 1000 }, (_, at) => at);
+const puts = (suffix = '') => numbers.map((at) => put(keyOf(at) + suffix, 'new'));
+const deletions = (suffix = '') => numbers.map((at) => remove(keyOf(at) + suffix));
+
+/** Checks a transaction, and counts the keys that are read, of the store and of the draft. */
+function keysRead(store: Store, ops: readonly KeyOp[]): number {
+  const { reader } = store.keys;
+  const tree = sortedBTree.default.prototype;
+  const { list } = reader;
+  const { getRange, nextHigherPair, nextLowerPair } = tree;
+  let count = 0;
+  const counted = (method: (...args: never[]) => unknown, keysIn = (_result: unknown) => 1) =>
+    function (this: unknown, ...args: never[]) {
+      const result = method.apply(this, args);
+      count += keysIn(result);
+      return result;
+    };
+  reader.list = function* (...args) {
+    for (const version of list.apply(reader, args)) {
+      count += 1;
+      yield version;
+    }
+  };
+  Object.assign(tree, {
+    getRange: counted(getRange, (pairs) => (pairs as unknown[]).length),
+    nextHigherPair: counted(nextHigherPair),
+    nextLowerPair: counted(nextLowerPair),
+  });
+  try {
+    assert.is(store.check(txn([], ops)), null);
+    return count;
+  } finally {
+    reader.list = list;
+    Object.assign(tree, { getRange, nextHigherPair, nextLowerPair });
+  }
+}
+
+const changes: Readonly<Record<string, readonly KeyOp[]>> = {
+  'replaced keys': puts(),
+  'new keys': puts('+'),
+  'keys that are deleted one by one': deletions(),
+  'many deleted ranges': numbers
+    .filter((at) => at % 4 === 0)
+    .map((at) => remove(`${keyOf(at)}..${keyOf(at + 3)}+`)),
+  'deleted keys between new ones': [...deletions(), ...puts('+')],
+  'keys that are put and then deleted': [txn([], puts('+')), txn([], [remove('k..l')])],
+};
+
+for (const [what, ops] of Object.entries(changes)) {
+  test(`after ${what}, each further range with a limit reads only a few keys`, () => {
+    const store = new Store();
+    store.perform(txn([], puts()));
+    for (const descending of [false, true]) {
+      const read = (ranges: number): number =>
+        keysRead(store, [...ops, ...Array(ranges).fill(range('k..l', { limit: 1, descending }))]);
+      const each = (read(101) - read(1)) / 100;
+      assert.ok(each > 0 && each < 30, `${each} keys for each range`);
+    }
+  });
+}
+
+test.run();
