@@ -5,12 +5,12 @@
 
 import { printable, printableLines } from '../../base/text/one-line.ts';
 import type { Client } from '../../client/client.ts';
-import { defaultTargets, localTargets, splitTargets } from '../../client/default-targets.ts';
+import { defaultTargets, splitTargets } from '../../client/default-targets.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
 import { terminalText } from '../text/printable.ts';
 import { UsageError } from './error-text.ts';
 import type { GlobalOptions } from './global-options.ts';
-import { notedTargets } from './noted-targets.ts';
+import { withNotedMembers } from './noted-members.ts';
 
 /** What the shell provides to its commands. */
 export interface ShellSide {
@@ -121,7 +121,7 @@ export class CommandContext {
 export async function openClient(options: GlobalOptions, signal?: AbortSignal): Promise<Client> {
   const { connect } = await import('../../client/connect.ts');
   const named = targetsOf(options);
-  const targets = await checkedTargets((named === localTargets && (await notedTargets())) || named);
+  const targets = await checkedTargets(named);
   const secret = await credentialsOf(options);
   const timeoutMillis = timeLimitOf(options);
   // A command is too short for a move to the leader to pay off. The targets are tried in order,
@@ -129,7 +129,11 @@ export async function openClient(options: GlobalOptions, signal?: AbortSignal): 
   const preferences = { preferLeader: false, inOrder: true };
   // With null, the client uses the first cluster that it reaches.
   const clusterId = options.clusterId ?? (process.env['QUORATE_CLUSTER_ID'] || null);
-  return await connect({ targets, timeoutMillis, clusterId, signal, ...preferences, ...secret });
+  try {
+    return await connect({ targets, timeoutMillis, clusterId, signal, ...preferences, ...secret });
+  } catch (error) {
+    throw await withNotedMembers(error, named);
+  }
 }
 
 /** The time limit of a command, milliseconds. */

@@ -82,6 +82,7 @@ const specificAdvice: readonly (readonly [RegExp, string | null])[] = [
     /--secret-file|--to-all-groups|not a whole number$|the sum is not|one reply: |--stale|see "quorate members"/,
     null,
   ],
+  [/to use it, add -t /, null],
   [/the server's certificate|client certificate: |the TLS \w+ failed/, null],
   [/voters reachable: no writes until/, 'run quorate members for their addresses'],
   [/^authentication is on: log in/, 'use --user NAME, --tls-cert FILE or --secret-file FILE'],

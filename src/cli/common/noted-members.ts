@@ -1,24 +1,31 @@
 /**
- * The servers that a command uses if it names none, and none runs on this machine: the other
- * members of the cluster that this machine's server was in, as the account has noted them.
+ * Advice for a command that names no server, and finds none on this machine: the members of the
+ * clusters that this machine's servers were in, as the account has noted them.
  *
- * Invariant: a command goes to another machine only if there is one such cluster, and says so.
+ * Invariant: these members are only named, never dialled. A command that was meant for a cluster on
+ * this machine would otherwise change the data of a real one.
  */
 
-import { existsSync } from 'node:fs';
+import { QuorateError } from '../../base/errors.ts';
 import { localTargets } from '../../client/default-targets.ts';
-import { notesDirectory } from '../../transport/network/account-directories.ts';
+import type { Noted } from '../../server/cluster-note/cluster-note.ts';
 
-/** The noted members; null: the command is to use the servers of this machine. */
-export async function notedTargets(): Promise<readonly string[] | null> {
-  // An account without a home has no notes.
-  if (!(await Promise.try(() => existsSync(notesDirectory())).catch(() => false))) return null;
-  const { isListening } = await import('../../server/cluster-note/new-cluster-offer.ts');
-  if ((await Promise.all(localTargets.map(isListening))).includes(true)) return null;
-  const { onlyNotedCluster } = await import('../../server/cluster-note/cluster-note.ts');
-  const noted = await onlyNotedCluster();
-  if (noted === null) return null;
-  const members = `its cluster ${noted.clusterName} at ${noted.addresses}`;
-  process.stderr.write(`no server runs on this machine; using ${members}\n`);
-  return noted.addresses;
+/** Returns the error to report for a failed attempt to connect to `targets`. */
+export async function withNotedMembers(
+  error: unknown,
+  targets: readonly string[],
+): Promise<unknown> {
+  const isUnreachable = error instanceof QuorateError && error.code === 'UNREACHABLE';
+  if (!isUnreachable || targets !== localTargets) return error;
+  const { notedClusters } = await import('../../server/cluster-note/cluster-note.ts');
+  const advice = (await notedClusters()).map(adviceFor);
+  if (advice.length === 0) return error;
+  return new QuorateError(error.code, [error.message, ...advice].join('; '));
+}
+
+function adviceFor({ clusterName, addresses }: Noted): string {
+  const list = addresses.join();
+  // A shell would take the brackets of an IPv6 address for a pattern of file names.
+  const word = list.includes('[') ? `'${list}'` : list;
+  return `a server of this machine was in the cluster ${clusterName}: to use it, add -t ${word}`;
 }

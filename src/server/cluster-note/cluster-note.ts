@@ -119,14 +119,20 @@ export class ClusterNote {
   }
 }
 
-/** The cluster of the account's data directories that still exist; null: there is none, or there
- * may be several. */
-export async function onlyNotedCluster(): Promise<Noted | null> {
-  const names = await fs.readdir(notesDirectory()).catch(() => []);
+/** One note for each cluster of the account's data directories that still exist. Notes with the
+ * same name and a common member are of the same cluster. */
+export async function notedClusters(): Promise<readonly Noted[]> {
+  // An account without a home has no notes.
+  const names = await Promise.try(() => fs.readdir(notesDirectory())).catch(() => []);
   const notes = await Promise.all(names.map((name) => readNote(name).catch(() => null)));
-  const [first = null, ...more] = notes.filter((note) => note !== null && existsSync(note.data));
-  const isOnly = more.every((note) => note?.addresses.some((at) => first?.addresses.includes(at)));
-  return isOnly ? first : null;
+  const clusters: Noted[] = [];
+  for (const note of notes) {
+    if (note === null || !existsSync(note.data)) continue;
+    const isSame = ({ clusterName, addresses }: Noted): boolean =>
+      clusterName === note.clusterName && addresses.some((at) => note.addresses.includes(at));
+    if (!clusters.some(isSame)) clusters.push(note);
+  }
+  return clusters;
 }
 
 function readNote(name: string): Promise<Noted> {

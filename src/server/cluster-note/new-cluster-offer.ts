@@ -34,7 +34,7 @@ export async function offerNewCluster(addresses: readonly string[], ask: Ask): P
 }
 
 /** Whether anything accepts a connection at this address. */
-export function isListening(address: string): Promise<boolean> {
+function isListening(address: string): Promise<boolean> {
   const lookup = socketLookup(AbortSignal.timeout(dialMillis));
   const place = { host: hostOf(address), port: portOf(address) };
   const socket = connect({ ...place, lookup, autoSelectFamily: true, timeout: dialMillis });

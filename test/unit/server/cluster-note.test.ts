@@ -10,8 +10,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type ErrorCode, QuorateError } from '../../../src/base/errors.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
-import { ClusterNote, onlyNotedCluster } from '../../../src/server/cluster-note/cluster-note.ts';
+import { describeError } from '../../../src/cli/common/error-text.ts';
+import { withNotedMembers } from '../../../src/cli/common/noted-members.ts';
+import { localTargets } from '../../../src/client/default-targets.ts';
+import { ClusterNote } from '../../../src/server/cluster-note/cluster-note.ts';
 import { heedNote } from '../../../src/server/cluster-note/lost-data.ts';
 import { type Ask, offerNewCluster } from '../../../src/server/cluster-note/new-cluster-offer.ts';
 import { namesOtherServer } from '../../../src/server/own-machine.ts';
@@ -72,18 +76,28 @@ test('a home that cannot be written gives one warning, and none for one machine'
   assert.equal([await noted([[far]], [['192.0.2.8:1']]), warnings.length], [undefined, 1]);
 });
 
-test('commands use noted members only if their data exists, and is of one cluster', async () => {
-  const members = async (): Promise<unknown> => (await onlyNotedCluster())?.addresses;
+/** What a command adds to its error, if it has not reached these targets. */
+async function adviceAt(targets = localTargets, code: ErrorCode = 'UNREACHABLE') {
+  const error = await withNotedMembers(new QuorateError(code, 'nobody'), targets);
+  return describeError(error).split('; ').slice(1).sort();
+}
+
+test('an error names the members of each noted cluster whose data exists', async () => {
+  const usual = await adviceAt();
+  const use = (word: string) =>
+    `a server of this machine was in the cluster orders: to use it, add -t ${word}`;
   await noted([[far]]);
-  assert.is(await members(), undefined);
+  assert.equal(await adviceAt(), usual);
   fs.mkdirSync(data);
-  assert.equal(await members(), [far]);
+  assert.equal(await adviceAt(), [use(far)]);
+  assert.equal(await adviceAt([...localTargets]), usual, 'the command has named its targets');
+  assert.equal(await adviceAt(localTargets, 'UNAUTHENTICATED'), []);
   data = join(home, 'second');
   fs.mkdirSync(data);
   await noted([[far]]);
-  assert.equal(await members(), [far]);
-  await noted([['192.0.2.8:5555']]);
-  assert.is(await members(), undefined);
+  assert.equal(await adviceAt(), [use(far)]);
+  await noted([['192.0.2.8:5555'], ['[2001:db8::8]:5555']]);
+  assert.equal(await adviceAt(), [use("'192.0.2.8:5555,[2001:db8::8]:5555'"), use(far)]);
 });
 
 test('a damaged note gives a warning', async () => {
