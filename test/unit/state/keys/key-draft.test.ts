@@ -17,44 +17,71 @@ import { Store } from '../key-store.ts';
 
 const keyOf = (number: number): string => `k${String(number).padStart(4, '0')}`;
 
+/** A draft on a random store, and a plain map of its keys to their revisions. */
+class Twins {
+  readonly #rng: Rng;
+  readonly #draft: KeyDraft;
+  readonly #plain: Map<string, number>;
+  readonly #deleted: KeySpan[] = [];
+
+  constructor(rng: Rng, store: Store) {
+    this.#rng = rng;
+    for (let step = 0; step < 150; step++) {
+      store.perform(rng.below(5) === 0 ? remove(this.#anyKey()) : put(this.#anyKey(), ''));
+    }
+    const { reader, history } = store.keys;
+    const stored = reader.list({ from: '', end: null }).filter((version) => version !== null);
+    this.#draft = new KeyDraft(reader, history.end);
+    this.#plain = new Map(stored.map(({ key, modRevision }) => [key, modRevision]));
+  }
+
+  put(): void {
+    const key = this.#anyKey();
+    if (this.#deleted.some((span) => isWithin(key, span))) return;
+    this.#draft.put({ key, modRevision: -1 } as KeyVersion);
+    this.#plain.set(key, -1);
+  }
+
+  delete(): void {
+    const first = this.#rng.below(120);
+    const isRange = this.#rng.below(10) === 0;
+    const from = keyOf(first);
+    const span = { from, end: isRange ? keyOf(first + this.#rng.below(15)) : `${from}\0` };
+    this.#draft.delete(span);
+    this.#deleted.push(span);
+    for (const key of this.#plain.keys()) if (isWithin(key, span)) this.#plain.delete(key);
+  }
+
+  compare(where: string): void {
+    const rng = this.#rng;
+    const from = rng.below(2) === 0 ? this.#anyKey() : '';
+    const span = { from, end: rng.below(2) === 0 ? this.#anyKey() : null };
+    const direction = rng.below(2) === 0 ? 'ascending' : 'descending';
+    const limit = 1 + rng.below(60);
+    const expected = [...this.#plain.keys()].filter((key) => isWithin(key, span)).sort();
+    if (direction === 'descending') expected.reverse();
+    const listed = this.#draft.list(span, direction).take(limit);
+    assert.equal(
+      listed.map(({ key, modRevision }) => [key, modRevision]).toArray(),
+      expected.slice(0, limit).map((key) => [key, this.#plain.get(key)]),
+      where,
+    );
+  }
+
+  #anyKey(): string {
+    return keyOf(this.#rng.below(120));
+  }
+}
+
 test('after random changes, each range has the keys of a plain map', () => {
   for (let seed = 1; seed <= sample(30, 2000); seed++) {
     const rng = new Rng(seed);
-    const store = new Store(seed % 2 === 0 ? 'tiny' : 'usual');
-    const anyKey = (): string => keyOf(rng.below(120));
-    for (let step = 0; step < 150; step++) {
-      store.perform(rng.below(5) === 0 ? remove(anyKey()) : put(anyKey(), ''));
-    }
-    const { reader, history } = store.keys;
-    const draft = new KeyDraft(reader, history.end);
-    const stored = reader.list({ from: '', end: null }).filter((version) => version !== null);
-    const plain = new Map(stored.map(({ key, modRevision }) => [key, modRevision]));
-    const deleted: KeySpan[] = [];
+    const twins = new Twins(rng, new Store(seed % 2 === 0 ? 'tiny' : 'usual'));
     for (let step = 0; step < 400; step++) {
-      const first = rng.below(120);
-      const key = keyOf(first);
       const kind = rng.below(20);
-      if (kind < 3 && !deleted.some((span) => isWithin(key, span))) {
-        draft.put({ key, modRevision: -1 } as KeyVersion);
-        plain.set(key, -1);
-      } else if (kind < 12) {
-        const span = { from: key, end: kind === 3 ? keyOf(first + rng.below(15)) : `${key}\0` };
-        draft.delete(span);
-        deleted.push(span);
-        for (const each of plain.keys()) if (isWithin(each, span)) plain.delete(each);
-      } else {
-        const span = { from: kind % 2 === 0 ? key : '', end: kind < 16 ? anyKey() : null };
-        const direction = rng.below(2) === 0 ? 'ascending' : 'descending';
-        const limit = 1 + rng.below(60);
-        const expected = [...plain.keys()].filter((each) => isWithin(each, span)).sort();
-        if (direction === 'descending') expected.reverse();
-        const listed = draft.list(span, direction).take(limit);
-        assert.equal(
-          listed.map((version) => [version.key, version.modRevision]).toArray(),
-          expected.slice(0, limit).map((each) => [each, plain.get(each)]),
-          `seed ${seed}, step ${step}`,
-        );
-      }
+      if (kind < 3) twins.put();
+      else if (kind < 12) twins.delete();
+      else twins.compare(`seed ${seed}, step ${step}`);
     }
   }
 });
