@@ -99,7 +99,8 @@ function bareProgram(): Command {
       showGlobalOptions: true,
       // The help lists only the root's options as global, not those of a parent command:
       // `members plan` does not support the `--watch` of `members`.
-      visibleGlobalOptions: (command) => (command === program ? [] : [...program.options]),
+      visibleGlobalOptions: (command) =>
+        command === program ? [] : program.options.filter(({ hidden }) => !hidden),
     })
     .hook('preAction', (_, command) => validatePaths(command))
     .showSuggestionAfterError(true)

@@ -365,7 +365,7 @@ export class RunningServer implements ServerRun {
     const address = `in-process:${++this.#localConnections}`;
     const meter = this.#fronts.meters.activity.open({ address, disconnect: () => stream.close() });
     // An in-process client is root, because a program that runs the server can read its data
-    // directory anyway.
+    // directory anyway. So can the server's child processes, whose streams arrive here too.
     const isRootOnlyHere = this.#config.secret === null;
     const path = { isOnThisHost: true, isInProcess: true, usesTls: false } as const;
     const client = { ...path, isRoot: true, isRootOnlyHere, meter };

@@ -20,7 +20,7 @@ import { tellsOwners } from './auth/local-accounts.ts';
 import { securityOf } from './auth/security.ts';
 import { watchSecret } from './auth/watched-secret.ts';
 import { continuousBackups } from './backup/backups.ts';
-import { connectionTo, saveByCommand } from './backup/commands.ts';
+import { type OwnServer, saveByCommand } from './backup/commands.ts';
 import { restoreAtStart } from './backup/restore-at-start.ts';
 import { heedNote } from './cluster-note/lost-data.ts';
 import {
@@ -97,7 +97,7 @@ export interface StartedServer extends InnerServer, Omit<Stopping, 'stop'> {
   /** Moves the HTTP pages for metrics and health to these addresses. Rejects if an address is not
    * allowed or not available. */
   serveMetrics(addresses: readonly string[]): Promise<void>;
-  /** Sets the file from which the backup commands that this server starts read the secret. */
+  /** Sets the file that is watched for a new secret. */
   useSecretFile(path: string): void;
   /** Replaces all tags, as the setting does. */
   replaceTags(tags: Tags): void;
@@ -129,16 +129,19 @@ export async function startServer(
   const directory = await openWithSecret(secret, { clock: nodeClock, meters, log, fatal }, giveUp);
   const sockets = socketsMax(log);
   const status = (): ClusterStatus => supervisor.run.status();
-  const connection = () => connectionTo(config, supervisor.run);
+  const ownServer = (): OwnServer => ({
+    accept: accessTo(supervisor, runDeps).accept,
+    clusterId: status().clusterId,
+  });
   const save = (file: string, signal: AbortSignal) =>
-    saveByCommand(file, ['--stale', ...connection()], signal);
+    saveByCommand(file, ownServer(), { signal, isStale: true });
   const waiting = () => supervisor.run.waiting;
   const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
   const shared = { log, security, meters, timeline, sockets, usages, waiting, saveBackup: save };
   const store = () => directory.store;
   const fronts = createFronts(config, { ...shared, store, clusterName: () => status().cluster });
   const othersTimes = () => supervisor.run.othersBackupTimes();
-  const backups = await continuousBackups(config, { log, status, othersTimes }, connection);
+  const backups = await continuousBackups(config, { log, status, othersTimes }, ownServer);
   const reports = {
     error: () => supervisor.error,
     backups: backups === null ? undefined : () => backups.report,
@@ -177,10 +180,7 @@ export async function startServer(
     access: accessTo(supervisor, runDeps),
     replaceTags: (tags: Tags) => supervisor.run.setTags(tags),
     serveMetrics: (addresses: readonly string[]) => security.moveMetrics(fronts.http, addresses),
-    useSecretFile: (path: string) => {
-      secret.useFile(path);
-      backups?.stopAgent();
-    },
+    useSecretFile: (path: string) => secret.useFile(path),
   });
 }
 

@@ -162,7 +162,7 @@ const agent = command({
     '--temporary <dir>': kind.name('directory to create for each full backup'),
     ...keyFile,
   },
-  async run(given, { connect, limits, options }) {
+  async run(given, { connect, limits }) {
     const { location, every, retention, temporary } = given as Required<typeof given>;
     endWithServer();
     // Ctrl-C and systemd signal the server's whole group. The server ends the agent after its last
@@ -171,7 +171,8 @@ const agent = command({
       process.removeAllListeners(signal).on(signal, () => {});
     }
     const { runAgent } = await import('../../tools/backup/continuous/agent.ts');
-    const { connectionOptions, reportProgress } = await import('../../server/backup/commands.ts');
+    const { reportProgress } = await import('../../server/backup/commands.ts');
+    const { acceptAtParent } = await import('../../server/backup/parent-channel.ts');
     // Everything that the agent waits for has a deadline. So a regular sign of life is enough to
     // tell the server that the agent does not hang.
     setInterval(reportProgress, 2000);
@@ -185,13 +186,13 @@ const agent = command({
       if (client.clusterId !== clusterId) throw new CommandError('the cluster was replaced');
       return read;
     };
-    const connection = connectionOptions(client.address, clusterId, options.secretFile ?? null);
+    const server = { accept: acceptAtParent, clusterId };
     const folder = root.ofCluster(cluster, clusterId);
     // The server writes a line to the agent's standard input when it is about to stop.
     const onHurry = (hurry: () => void): void => void process.stdin.on('data', hurry);
     await runAgent(
       { clusterId, everyMillis: every, retentionMillis: retention },
-      { folder, readLog, connection, temporaryDirectory: temporary, report: printJson, onHurry },
+      { folder, readLog, server, temporaryDirectory: temporary, report: printJson, onHurry },
     );
   },
 });

@@ -6,9 +6,10 @@
 import { printable, printableLines } from '../../base/text/one-line.ts';
 import type { Client } from '../../client/client.ts';
 import { defaultTargets, splitTargets } from '../../client/default-targets.ts';
+import type { LocalServer } from '../../client/options.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
 import { terminalText } from '../text/printable.ts';
-import { UsageError } from './error-text.ts';
+import { exitCodes, UsageError } from './error-text.ts';
 import type { GlobalOptions } from './global-options.ts';
 import { withNotedMembers } from './noted-members.ts';
 
@@ -70,7 +71,7 @@ export class CommandContext {
   readonly connect = async (overrides: GlobalOptions = {}): Promise<Client> => {
     if (this.#ownClient !== null) return this.#ownClient;
     // The password is asked for first, so that the time limit does not include the time to type it.
-    await credentialsOf(this.options);
+    if (!this.options.viaParent) await credentialsOf(this.options);
     const startMillis = performance.now();
     const { targets, secretFile, clusterId, user, tlsCert } = this.ownOptions;
     const own = targets ?? secretFile ?? clusterId ?? user ?? tlsCert;
@@ -120,9 +121,10 @@ export class CommandContext {
 /** Connects to the servers that the options name. */
 export async function openClient(options: GlobalOptions, signal?: AbortSignal): Promise<Client> {
   const { connect } = await import('../../client/connect.ts');
-  const named = targetsOf(options);
-  const targets = await checkedTargets(named);
-  const secret = await credentialsOf(options);
+  const named = options.viaParent ? [] : targetsOf(options);
+  const access = options.viaParent
+    ? await viaParent()
+    : { targets: await checkedTargets(named), ...(await credentialsOf(options)) };
   const timeoutMillis = timeLimitOf(options);
   // A command is too short for a move to the leader to pay off. The targets are tried in order,
   // because people expect the first server that they name to answer.
@@ -130,10 +132,19 @@ export async function openClient(options: GlobalOptions, signal?: AbortSignal): 
   // With null, the client uses the first cluster that it reaches.
   const clusterId = options.clusterId ?? (process.env['QUORATE_CLUSTER_ID'] || null);
   try {
-    return await connect({ targets, timeoutMillis, clusterId, signal, ...preferences, ...secret });
+    return await connect({ ...access, timeoutMillis, clusterId, signal, ...preferences });
   } catch (error) {
     throw await withNotedMembers(error, named);
   }
+}
+
+/** The option of `connect` for a command that a server has started. The command ends with that
+ * server, and ignores the targets and the login in its environment. */
+async function viaParent(): Promise<{ readonly server: LocalServer }> {
+  if (!process.connected) throw new UsageError('--via-parent is only for the commands of a server');
+  process.once('disconnect', () => process.exit(exitCodes.interrupted));
+  const { parentServer } = await import('../../server/backup/parent-channel.ts');
+  return { server: parentServer() };
 }
 
 /** The time limit of a command, milliseconds. */

@@ -29,6 +29,7 @@ export const globalParameters = {
   '--tls-cert <file>': kind.name('log in with this client certificate'),
   '--tls-key <file>': kind.name('private key of the client certificate'),
   '--json': kind.flag('print JSON, one object per line'),
+  '--via-parent': kind.flag('use the server that has started this command', { hidden: true }),
 };
 
 /** The parsed values of the options that every command takes. Times are milliseconds. */

@@ -13,6 +13,8 @@ interface Details<Value> {
   readonly defaultText?: string;
   /** The option must be given. */
   readonly required?: true;
+  /** The option is left out of the help. */
+  readonly hidden?: true;
   /** Options that cannot be used with this one, by their names in camel case. */
   readonly conflicts?: readonly string[];
 }
@@ -124,6 +126,7 @@ export function valuesOf(command: Command): Record<string, unknown> {
 function optionOf(key: string, parameter: Parameter): Option {
   const { help, read, choices, required = false, conflicts = [] } = parameter;
   const option = new Option(key, help).makeOptionMandatory(required).conflicts([...conflicts]);
+  if (parameter.hidden) option.hideHelp();
   if (choices) option.choices(choices);
   if (read) option.argParser((text, before) => read(text, { isLiteral: false, before }));
   return option.default(parameter.default, parameter.defaultText);

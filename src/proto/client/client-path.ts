@@ -35,7 +35,7 @@ export interface ClientPath {
   /** True if the client has proved that it has the secret of the cluster, or runs in the server's
    * process. */
   readonly isRoot?: boolean;
-  /** True if the client runs in the server's process. */
+  /** True if the client runs in the server's process, or in a child process for its backups. */
   readonly isInProcess?: true;
   /** True if the client runs in the process of a server that has no secret. Other servers take the
    * client for an anonymous one. */

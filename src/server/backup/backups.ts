@@ -27,6 +27,7 @@ import {
   type AgentReport,
   type CommandOptions,
   finishMillisMax,
+  type OwnServer,
   runSnapshotCommand,
   temporaryNameFor,
 } from './commands.ts';
@@ -164,12 +165,11 @@ export class Backups {
 
   stop(): void {
     this.#timer?.cancel();
-    this.stopAgent();
+    this.#stopAgent();
   }
 
-  /** Ends the backup agent and clears the alarm. If this server is still on duty, the next poll
-   * starts a new agent with the current options. */
-  stopAgent(): void {
+  /** Ends the backup agent and clears the alarm. */
+  #stopAgent(): void {
     this.#duty?.end.abort();
     this.#duty = null;
     this.#alarm = null;
@@ -180,7 +180,7 @@ export class Backups {
     const { backup, self, clusterId, members } = status();
     this.#checkShared(clusterId, members);
     const rank = backup?.shippers.indexOf(self.name) ?? -1;
-    if (rank === -1 || clusterId !== this.#duty?.clusterId) this.stopAgent();
+    if (rank === -1 || clusterId !== this.#duty?.clusterId) this.#stopAgent();
     const now = clock.monotonicMillis();
     const name = backup?.shippers[0];
     const hasChanged = this.#first === null || name !== this.#first.name;
@@ -282,11 +282,11 @@ export class Backups {
 }
 
 /** The continuous backups of a server; null: none are configured.
- * @param connection returns the options with which a command reaches the server */
+ * @param server returns how a command reaches the server */
 export async function continuousBackups(
   config: ServerConfig,
   deps: Omit<BackupsDeps, 'runAgent' | 'clock' | 'doubt'>,
-  connection: () => readonly string[],
+  server: () => OwnServer,
 ): Promise<Backups | null> {
   const { backupTo, backupEvery, backupRetention, backupKeyFile } = config;
   if (backupTo === null) return null;
@@ -298,7 +298,7 @@ export async function continuousBackups(
   args.push('--every', `${backupEvery}ms`, '--retention', `${backupRetention}ms`);
   if (backupKeyFile !== null) args.push('--key-file', backupKeyFile);
   const runAgent = (options: CommandOptions) =>
-    runSnapshotCommand([...args, ...connection()], options);
+    runSnapshotCommand(args, { ...options, server: server() });
   const file = path.join(config.data, 'backups-in-doubt');
   const doubt = {
     read: () => unlessThrown(() => readFileSync(file, 'utf8')) ?? '',

@@ -13,12 +13,9 @@ import { writeFile } from 'node:fs/promises';
 import * as os from 'node:os';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
-import { portOf } from '../../base/encoding/addresses.ts';
 import { unlessThrown } from '../../base/errors.ts';
-import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import { startOwnProgram } from '../own-program.ts';
-import { localAddress } from '../remote-status.ts';
-import type { ServerConfig } from '../settings/config.ts';
+import { type Accept, serveChild } from './parent-channel.ts';
 
 /** One line of JSON that the backup agent (`quorate snapshot agent`) prints for its server. */
 export type AgentReport =
@@ -43,10 +40,19 @@ export type AgentReport =
    * follows. */
   | { readonly filesLost: true };
 
+/** How a child process reaches the server that has started it (parent-channel.ts). */
+export interface OwnServer {
+  readonly accept: Accept;
+  /** The command fails if the server is in another cluster by now; null: it is in none yet. */
+  readonly clusterId: string | null;
+}
+
 /** Options for running a `quorate snapshot` command as a child process. */
 export interface CommandOptions {
   /** Gets each line of JSON that the command prints, parsed. */
   readonly printed: (value: never) => void;
+  /** The server that the command uses. @default it gets no access to one */
+  readonly server?: OwnServer;
   /** Interrupts the command. Its promise then rejects at once, with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** Whether the command runs at a lower CPU priority than the server. @default false */
@@ -79,28 +85,6 @@ export function reportProgress(): void {
   process.send?.('progress', () => {});
 }
 
-/** The command-line options with which a child process connects to this server. */
-export function connectionTo(
-  { host, port, secretFile }: Pick<ServerConfig, 'host' | 'port' | 'secretFile'>,
-  server: { readonly addresses: readonly string[]; status(): ClusterStatus },
-): readonly string[] {
-  const [address] = server.addresses;
-  const target = localAddress({ host, port: port || (address ? portOf(address) : 0) });
-  return connectionOptions(target, server.status().clusterId, secretFile);
-}
-
-/** The command-line options with which a child process connects to the server at `target`. */
-export function connectionOptions(
-  target: string,
-  clusterId: string | null,
-  secretFile: string | null,
-): readonly string[] {
-  const args = ['--timeout', '60', '--targets', target];
-  if (clusterId !== null) args.push('--cluster-id', clusterId);
-  if (secretFile !== null) args.push('--secret-file', secretFile);
-  return args;
-}
-
 /** A path in the system's temporary directory that depends only on the kind of work and on the data
  * directory. So a process can remove what a killed predecessor has left. */
 export function temporaryNameFor(work: 'backup' | 'restore', data: string): string {
@@ -112,36 +96,46 @@ export function temporaryNameFor(work: 'backup' | 'restore', data: string): stri
  * @returns the summary that the process has printed */
 export async function saveByCommand(
   file: string,
-  connection: readonly string[],
-  signal?: AbortSignal,
+  server: OwnServer,
+  { signal, isStale = false }: { readonly signal: AbortSignal; readonly isStale?: boolean },
 ): Promise<unknown> {
   let summary: unknown = null;
   const printed = (value: unknown): void => {
     summary = value;
   };
-  await runSnapshotCommand(['save', file, ...connection], { printed, signal, isBackground: true });
+  const args = ['save', file, ...(isStale ? ['--stale'] : [])];
+  await runSnapshotCommand(args, { printed, server, signal, isBackground: true });
   return summary;
+}
+
+/** The command-line options with which a child process connects to its server. */
+function connectionOptions(server: OwnServer | undefined): readonly string[] {
+  if (server === undefined) return [];
+  return ['--via-parent', '--timeout', '60', '--cluster-id', server.clusterId ?? 'any'];
 }
 
 /** Runs `quorate snapshot …` as a child process, whose standard input stays open as long as this
  * process lives. If the command fails, rejects with its last error message. */
 export function runSnapshotCommand(
   args: readonly string[],
-  { printed, signal, isBackground = false, silentSecondsMax = 300, started }: CommandOptions,
+  {
+    printed,
+    server,
+    signal,
+    isBackground = false,
+    silentSecondsMax = 300,
+    started,
+  }: CommandOptions,
 ): Promise<void> {
   // The child process shares the memory of this server's container. With their default settings, V8
   // and glibc would keep about 100 MiB more for garbage.
   const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --max-semi-space-size=2`;
-  // If the command gets the secret, login variables are removed from its environment, because it
-  // would use them in place of the secret.
-  const isKept = (name: string): boolean =>
-    !args.includes('--secret-file') || !/^QUORATE_(?:USER|PASSWORD|TOKEN|TLS_)/.test(name);
-  const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
-  const env = { ...own, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
+  const env = { ...process.env, NODE_OPTIONS, MALLOC_MMAP_THRESHOLD_: '262144' };
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const child = startOwnProgram(['snapshot', ...args, '--json'], {
+    const child = startOwnProgram(['snapshot', ...args, ...connectionOptions(server), '--json'], {
       env,
+      serialization: 'advanced',
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
     }) as ChildProcessWithoutNullStreams;
     let errors = '';
@@ -173,12 +167,16 @@ export function runSnapshotCommand(
     };
     // SIGINT lets the command remove the files that it has written.
     const interrupt = (): void => giveUp('SIGINT', signal?.reason);
-    child.on('error', end).on('message', progressed);
+    child.on('error', end).on('message', (message) => {
+      // A command that only repeats a request is not making progress.
+      if (message === 'progress') progressed();
+    });
     // Without a pid, the process could not be started. The `error` event follows, and rejects.
     if (child.pid === undefined) return;
     process.once('exit', interrupt);
     signal?.addEventListener('abort', interrupt);
     demote(child.pid, isBackground);
+    if (server !== undefined) serveChild(child, server.accept);
     child.stdin.on('error', () => {});
     started?.(() => child.stdin.write('\n'));
     createInterface({ input: child.stdout }).on('line', (line) => {

@@ -112,8 +112,8 @@ function reloadable(
       log.level = level;
     },
     secretFile: async (path) => {
-      // Adding the first secret or removing the last one needs a restart, so the backup commands
-      // keep their old file in those cases.
+      // Adding the first secret or removing the last one needs a restart, so the server keeps
+      // its old file in those cases.
       if (secret !== null && path !== null) (await starting).useSecretFile(path);
     },
     secret: async (next) => {

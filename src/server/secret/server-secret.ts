@@ -141,7 +141,7 @@ export class ServerSecret {
     this.#record();
   }
 
-  /** Sets the file from which the backup commands that this server starts read the secret. */
+  /** Sets the file that is watched for a new secret, and named in the data directory. */
   useFile(file: string): void {
     this.#file = file;
     this.#record();

@@ -233,9 +233,6 @@ function validateBackups(config: ServerConfig): string[] {
   if (backupTo === null && config.backupEvery !== settings.backupEvery.fallback) {
     errors.push('backup-every needs backup-to');
   }
-  if (backupTo !== null && config.secret !== null && config.secretFile === null) {
-    errors.push('backup-to needs the secret as a file, because another process reads it');
-  }
   if (restoreFrom === null && config.restoreTo !== null)
     errors.push('restore-to needs restore-from');
   if (restoreFrom !== null && config.role === 'replica') {

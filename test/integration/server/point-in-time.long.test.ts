@@ -489,7 +489,13 @@ test('an agent ends when a round hangs', async () => {
   const readLog = () => new Promise<never>(() => {});
   const agent = runAgent(
     { clusterId: '', everyMillis: hourMillis, retentionMillis: hourMillis },
-    { folder, readLog, temporaryDirectory, connection: [], report: () => {} },
+    {
+      folder,
+      readLog,
+      temporaryDirectory,
+      server: { accept: () => false, clusterId: null },
+      report: () => {},
+    },
     clock,
   );
   clock.pass(600_000);

@@ -13,7 +13,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { hasCode } from '../../../base/errors.ts';
 import { nodeClock } from '../../../base/node-clock.ts';
 import { formatSize, mebibyte } from '../../../base/text/units.ts';
-import { saveByCommand } from '../../../server/backup/commands.ts';
+import { type OwnServer, saveByCommand } from '../../../server/backup/commands.ts';
 import { spaceOf } from '../../../storage/disk/node-disk.ts';
 import { temporaryPath } from '../../temporary-path.ts';
 import type { BackupSummary } from '../backup.ts';
@@ -39,8 +39,8 @@ const freeBytesMin = 256 * mebibyte;
 const freeSpaceMillis = 100;
 
 export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog' | 'report'> {
-  /** The command-line options with which `quorate snapshot save` connects to the server. */
-  readonly connection: readonly string[];
+  /** How `quorate snapshot save` reaches the server. */
+  readonly server: OwnServer;
   /** The directory that is created for each full backup, and removed after the upload. */
   readonly temporaryDirectory: string;
   /** Called once with a function that makes the next round of uploads begin at once. */
@@ -92,7 +92,7 @@ export async function runRound(shipper: Shipper, report: ShipperDeps['report']):
 }
 
 async function takeBackup(
-  { connection, temporaryDirectory }: AgentDeps,
+  { server, temporaryDirectory }: AgentDeps,
   use: Parameters<ShipperDeps['withBackup']>[0],
 ): Promise<void> {
   fs.rmSync(temporaryDirectory, { recursive: true, force: true });
@@ -108,7 +108,7 @@ async function takeBackup(
   };
   checkFreeSpace();
   const watch = setInterval(checkFreeSpace, freeSpaceMillis);
-  const saving = saveByCommand(file, connection, tooFull.signal);
+  const saving = saveByCommand(file, server, { signal: tooFull.signal });
   const saved = (await saving.finally(() => clearInterval(watch))) as BackupSummary;
   const { index, revision, time } = saved;
   await use(file, { index, revision, timeMillis: Date.parse(time) });
