@@ -109,6 +109,7 @@ export async function createServerBy(
   const read = readConfig({ flags: {}, environment, options: settings, secret: own.secret });
   if (!read.ok) throw invalidInput(read.errors.join('; '));
   const given = withAbsolutePaths(read.config);
+  if (process.permission) (await import('./needed-permissions.ts')).checkPermissions(given);
   const config = settings.id == null ? { ...given, id: await nameWithoutId(given) } : given;
   const logged =
     own.log ?? stderrLog(config.id, settings.logLevel == null ? 'warn' : config.logLevel);

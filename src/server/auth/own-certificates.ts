@@ -9,6 +9,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { invalidInput } from '../../base/errors.ts';
+import { writeSynced } from '../../storage/disk/syncs.ts';
 import {
   type NetworkSecret,
   newSecretText,
@@ -134,7 +135,7 @@ export function writeClientFiles(
   for (const part of ['key', 'cert', 'ca'] as const) {
     const mode = part === 'key' ? 0o600 : 0o644;
     checked(`cannot write ${paths[part]}`, () =>
-      fs.writeFileSync(paths[part], texts[part], { mode, flag: 'wx', flush: true }),
+      writeSynced(paths[part], texts[part], { mode, flag: 'wx' }),
     );
   }
   const validUntil = new Date(untilMillis).toISOString().replace(/\.\d+/, '');
@@ -173,7 +174,7 @@ export function revokeClient(secretText: string, certificate: string, crlFile: s
     const added = revocationLists(secretText, [serial]);
     if (!before.includes('-----BEGIN')) throw new Error('it is not PEM');
     revokedIds(before);
-    fs.appendFileSync(crlFile, added, { flush: true });
+    writeSynced(crlFile, added, { flag: 'a' });
   });
   return serial;
 }

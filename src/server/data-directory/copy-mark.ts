@@ -13,6 +13,7 @@ import * as v from 'valibot';
 import { parseJson } from '../../base/encoding/schemas.ts';
 import { QuorateError, unlessThrown } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { writeSynced } from '../../storage/disk/syncs.ts';
 import { syncDirectory } from '../../storage/store/store-files.ts';
 import { readSmallFile } from '../../transport/network/small-file.ts';
 
@@ -29,7 +30,7 @@ const nameOf = (directory: string): string => `${directory}/ran-twice.json`;
 export function markCopied(directory: string, mark: Mark, log: Log): void {
   try {
     const text = `${JSON.stringify(mark, null, 2)}\n`;
-    fs.writeFileSync(nameOf(directory), text, { mode: 0o600, flush: true });
+    writeSynced(nameOf(directory), text);
     syncDirectory(directory);
   } catch (error) {
     // The error is only logged, because the caller must still end the process, which matters more

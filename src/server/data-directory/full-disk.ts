@@ -11,6 +11,7 @@ import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.ts
 import { SpaceWaiter } from '../../replica/health/space-waiter.ts';
 import { type DiskError, isOutOfSpace, type Step } from '../../storage/disk/disk.ts';
 import { diskErrorOf } from '../../storage/disk/disk-errors.ts';
+import { writeSynced } from '../../storage/disk/syncs.ts';
 import { reserveName } from '../../storage/log/disk-space-guard.ts';
 import { segmentBytesMinDefault } from '../../storage/log/wal-options.ts';
 import { liveSegments } from '../../storage/segments/manifest.ts';
@@ -29,7 +30,7 @@ const markPattern = /^(discarded|distrusted)-[0-9a-f]+$/;
 
 /** Makes a mark, durably. @throws Error of the file system */
 export function makeMark(path: string, mark: Mark, incarnation: string): void {
-  fs.writeFileSync(`${path}/${mark}-${incarnation}`, '', { mode: 0o600, flush: true });
+  writeSynced(`${path}/${mark}-${incarnation}`, '');
   syncDirectory(path);
 }
 

@@ -11,6 +11,7 @@ import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import * as v from 'valibot';
 import { unlessThrown } from '../../base/errors.ts';
+import { writeSynced } from '../../storage/disk/syncs.ts';
 import { syncDirectory } from '../../storage/store/store-files.ts';
 import { stateDirectory } from '../../transport/network/account-directories.ts';
 import { readSmallFile } from '../../transport/network/small-file.ts';
@@ -71,7 +72,7 @@ function write(path: string, mark: ClosedMark): void {
   const text = JSON.stringify(mark);
   // An unchanged mark is not written, so that a start on a full disk has nothing to fail at.
   if (JSON.stringify(read(path)) === text) return;
-  fs.writeFileSync(`${path}.new`, `${text}\n`, { mode: 0o600, flush: true });
+  writeSynced(`${path}.new`, `${text}\n`);
   fs.renameSync(`${path}.new`, path);
   syncDirectory(dirname(path));
 }

@@ -20,6 +20,7 @@ import type {
   OpenOptions,
   ResultDone,
 } from './disk.ts';
+import { sync } from './syncs.ts';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
 
@@ -140,16 +141,16 @@ export class NodeDisk implements Disk {
   syncDirectory(path: string, done: Done): void {
     // A client on Windows still saves backups and exports.
     if (!canKeepData()) return process.nextTick(done, null);
-    const sync = (openError: NodeJS.ErrnoException | null, descriptor: number): void => {
+    const syncOpened = (openError: NodeJS.ErrnoException | null, descriptor: number): void => {
       if (openError) return done(failure('open', path, openError));
-      fs.fsync(descriptor, (syncError) => {
+      sync('fsync', descriptor, (syncError) => {
         fs.close(descriptor, (closeError) => {
           const error = syncError ?? closeError;
           done(error ? failure('fsync', path, error) : null);
         });
       });
     };
-    this.#open<number>((opened) => fs.open(path, O_RDONLY, opened), sync);
+    this.#open<number>((opened) => fs.open(path, O_RDONLY, opened), syncOpened);
   }
 
   /** Opens a file or directory. Waits while too many files are open. */
@@ -278,7 +279,7 @@ class NodeFile implements DiskFile {
   }
 
   sync(done: Done): void {
-    fs.fdatasync(this.#descriptor, reporting('fdatasync', this.path, done));
+    sync('fdatasync', this.#descriptor, reporting('fdatasync', this.path, done));
   }
 
   truncate(size: number, done: Done): void {

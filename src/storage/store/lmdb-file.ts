@@ -7,7 +7,7 @@
  * buffers for each thread, so a result must be taken before the next call.
  */
 
-import { writeSync } from 'node:fs';
+import { closeSync, openSync, writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import { pageBytes } from '../../base/encoding/packed-pages.ts';
@@ -133,6 +133,8 @@ export class LmdbFile implements Disposable {
   readonly #tree: InstanceType<Addon['Dbi']>;
 
   constructor(path: string, { mode, mapBytes, link }: FileOptions) {
+    // Node checks no permission for an addon. This call fails if `node --permission` has none.
+    if (process.permission) closeSync(openSync(path, mode === 'write' ? 'r+' : 'r'));
     this.path = path;
     this.link = link;
     const flags = { write: 0, read: flag.readOnly, unlocked: flag.readOnly | flag.noLock }[mode];

@@ -15,6 +15,7 @@
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
+import { syncNow } from '../disk/syncs.ts';
 import { LmdbFile, lockFileBytes } from './lmdb-file.ts';
 import { checkBeforeOpening } from './lmdb-pages.ts';
 import { initializeRecords } from './record-writer.ts';
@@ -191,5 +192,5 @@ export function removeFile(path: string): void {
 export function syncDirectory(directory: string): void {
   using closing = new DisposableStack();
   const descriptor = closing.adopt(fs.openSync(directory, 'r'), fs.closeSync);
-  fs.fsyncSync(descriptor);
+  syncNow(descriptor);
 }

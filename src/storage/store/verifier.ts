@@ -11,10 +11,13 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { pageBytes } from '../../base/encoding/packed-pages.ts';
 import type { StoreError } from '../../base/store.ts';
 import { addonPath } from './addon-path.ts';
 import { verifierSource } from './helper-sources.ts';
-import { damageIn } from './lmdb-pages.ts';
+import { checkPages, damageIn } from './lmdb-pages.ts';
+import { isPermitted } from './permissions.ts';
+import { RecordCheck } from './record-check.ts';
 import { totalsKey } from './record-cursor.ts';
 import { addTo, isSameTally, type Tally } from './record-totals.ts';
 import { startNode } from './start-helper.ts';
@@ -68,10 +71,10 @@ export function verifyStore(
   directory: string,
   options: VerifyOptions = {},
 ): Promise<StoreError | null> {
-  return withVerifier(options, async (verifier) => {
-    const path = currentFile(directory);
-    if (path !== null) await verifier.walk(path);
-  });
+  return Promise.try(currentFile, directory).then(
+    (path) => (path === null ? null : verifyFile(path, options)),
+    storeError,
+  );
 }
 
 /** Like `verifyStore`, for one file.
@@ -81,7 +84,23 @@ export function verifyFile(
   options: VerifyOptions,
   headers?: Buffer,
 ): Promise<StoreError | null> {
-  return withVerifier(options, (verifier) => verifier.walk(path, headers));
+  if (isPermitted('child')) return withVerifier(options, (child) => child.walk(path, headers));
+  return walkHere(path, options, headers).then(() => null, storeError);
+}
+
+/** The walk of a program that may start no process, under `node --permission`. Without it, its
+ * server could take no snapshot from another. The walk does not use LMDB, so it cannot crash. */
+async function walkHere(path: string, options: VerifyOptions, headers?: Buffer): Promise<void> {
+  const { onProgress, signal } = options;
+  let bytes = 0;
+  for (const _ of checkPages(path, new RecordCheck(), headers)) {
+    bytes += pageBytes;
+    if (bytes < sliceBytes) continue;
+    onProgress?.(bytes);
+    bytes = 0;
+    await sleep(0, undefined, { signal });
+  }
+  onProgress?.(bytes);
 }
 
 /** Runs `verify` with a new verifier process, and stops that process afterwards. @returns the

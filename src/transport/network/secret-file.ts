@@ -9,6 +9,7 @@ import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { syncNow, writeSynced } from '../../storage/disk/syncs.ts';
 import { fileErrorText, isKeyAsName } from './file-errors.ts';
 import { type NetworkSecret, newSecret, parseSecret, secretText } from './network-secret.ts';
 import { readUpTo } from './small-file.ts';
@@ -64,7 +65,7 @@ export function createSecretFile(path: string, secret: NetworkSecret): boolean {
   const temporary = `${path}.${randomUUID()}.new`;
   try {
     if (fs.existsSync(path)) return false;
-    fs.writeFileSync(temporary, secretText(secret), { mode: 0o600, flag: 'wx', flush: true });
+    writeSynced(temporary, secretText(secret), { flag: 'wx' });
     // A rename would replace a file that another process has made meanwhile.
     fs.linkSync(temporary, path);
     // Windows cannot open a directory, and needs no sync of it.
@@ -82,7 +83,7 @@ export function createSecretFile(path: string, secret: NetworkSecret): boolean {
 function syncParent(path: string): void {
   const directory = fs.openSync(dirname(path), 'r');
   try {
-    fs.fsyncSync(directory);
+    syncNow(directory);
   } finally {
     fs.closeSync(directory);
   }

@@ -9,6 +9,8 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import type { Readable } from 'node:stream';
+import { promisify } from 'node:util';
+import { sync as syncDescriptor } from '../../../storage/disk/syncs.ts';
 
 /** Matches the suffix that the name of an object has until its upload is complete. */
 export const temporaryPattern = /\.[0-9a-f]+\.tmp$/;
@@ -103,7 +105,7 @@ export class DirectoryStore implements ObjectStore {
     const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
     await this.#makeFolder(path.dirname(file));
     try {
-      await fs.writeFile(temporary, body, { mode: 0o600, flush: true });
+      await writeDurably(temporary, body);
       const result = await giveName(temporary, file);
       await sync(path.dirname(file));
       return result;
@@ -120,12 +122,19 @@ export class DirectoryStore implements ObjectStore {
   }
 }
 
+async function writeDurably(file: string, body: Readable | string): Promise<void> {
+  await using handle = await fs.open(file, 'w', 0o600);
+  await fs.writeFile(handle, body);
+  await syncHandle(handle);
+}
+
 async function sync(directory: string): Promise<void> {
-  const handle = await fs.open(directory);
-  await handle
-    .sync()
-    .catch(ignoring(...unsupported))
-    .finally(() => handle.close());
+  await using handle = await fs.open(directory);
+  await syncHandle(handle).catch(ignoring(...unsupported));
+}
+
+function syncHandle({ fd }: fs.FileHandle): Promise<void> {
+  return promisify(syncDescriptor)('fsync', fd);
 }
 
 /** Returns a handler for `catch` that turns an error with one of these codes into null, and

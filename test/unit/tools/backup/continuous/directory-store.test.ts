@@ -15,11 +15,13 @@ import { tryWriting, writeOnce } from '../../../../../src/tools/backup/continuou
 import { temporaryPath } from '../../../../../src/tools/temporary-path.ts';
 import { StoreClock } from '../../../../support/backup/store-clock.ts';
 
-const { link, open } = fs.promises;
+const { link } = fs.promises;
+const { fsync } = fs;
 const failing = (code: string) => () => Promise.reject(Object.assign(new Error(code), { code }));
 
 test.after.each(() => {
-  Object.assign(fs.promises, { link, open });
+  Object.assign(fs.promises, { link });
+  Object.assign(fs, { fsync });
   syncBuiltinESMExports();
 });
 
@@ -29,8 +31,11 @@ for (const code of [null, 'EPERM', 'ENOTSUP']) {
     if (code !== null) {
       fs.promises.link = failing(code);
       // Such a file system cannot sync a directory either.
-      fs.promises.open = async (name) =>
-        Object.assign(await open(name), { sync: failing('EINVAL') });
+      const onlyFiles = (descriptor: number, done: fs.NoParamCallback): void => {
+        if (fs.fstatSync(descriptor).isDirectory()) failing('EINVAL')().catch(done);
+        else fsync(descriptor, done);
+      };
+      Object.assign(fs, { fsync: onlyFiles });
       syncBuiltinESMExports();
     }
     const location = directory.path;
