@@ -14,8 +14,8 @@ import type { KeyVersion } from './key-version.ts';
 
 type Direction = 'ascending' | 'descending';
 
-/** After this many deleted keys in a row, a scan jumps. A jump starts a new scan, which reads ahead,
- * so a short run is cheaper to walk. */
+/** After this many deleted keys in a row, a scan jumps. A jump starts a new scan, which reads
+ * ahead, so a short run is cheaper to walk. */
 const keysBeforeJump = 8;
 
 /** Changes of keys on top of the store. No transaction may put a key after deleting it
@@ -99,8 +99,9 @@ export class KeyDraft {
     }
   }
 
-  /** Joins the deletions from one key to another, between which no stored key is left, so that later
-   * scans jump over all of them at once. @returns the whole deleted range around these keys */
+  /** Joins the deletions from one key to another, between which no stored key is left, so that
+   * later scans jump over all of them at once.
+   * @returns the whole deleted range around these keys */
   #join(a: ByteText, b: ByteText): KeySpan {
     this.#deleted.add(a < b ? { from: a, end: `${b}\0` } : { from: b, end: `${a}\0` });
     return this.#deleted.spanWith(a) as KeySpan;

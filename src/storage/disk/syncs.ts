@@ -1,14 +1,15 @@
 /**
  * The calls that make files durable. Use these instead of Node's own and its option `flush`: under
- * `node --permission`, Node refuses those for every file, and has no flag that allows them. A thread
- * outside of the permission model then makes the calls, for descriptors that the restricted thread
- * was allowed to open.
+ * `node --permission`, Node refuses those for every file, and has no flag that allows them. A
+ * thread outside of the permission model then makes the calls, for descriptors that the restricted
+ * thread was allowed to open.
  *
  * Invariant: that thread gets only numbers of descriptors. It opens, reads and writes nothing.
  */
 
 import * as fs from 'node:fs';
-import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
+import { MessageChannel, receiveMessageOnPort, type Worker } from 'node:worker_threads';
+import { startUnrestrictedThread } from '../store/start-helper.ts';
 
 type Call = 'fsync' | 'fdatasync';
 
@@ -82,8 +83,7 @@ class SyncThread {
   constructor() {
     const answers = this.#answers.port2;
     const workerData = { answers, answered: this.#answered };
-    const options = { eval: true, execArgv: [], env: {}, workerData, transferList: [answers] };
-    this.#worker = new Worker(program, options);
+    this.#worker = startUnrestrictedThread(program, { workerData, transferList: [answers] });
     this.#worker.on('message', ([id, failure]: [number, Failure]) => this.#ended(id, failure));
     this.#worker.unref();
     this.#awaitAnswer(startMillisMax);
@@ -109,7 +109,7 @@ class SyncThread {
   }
 
   #awaitAnswer(millisMax: number): void {
-    // The wake-up for an earlier answer may come late, so only the flag shows that this one is there.
+    // The wake-up for an earlier answer may come late, so only the flag shows an answer.
     while (Atomics.exchange(this.#answered, 0, 0) === 0) {
       if (Atomics.wait(this.#answered, 0, 0, millisMax) !== 'timed-out') continue;
       throw new Error('the thread that syncs files has not started');

@@ -1,9 +1,10 @@
 /**
- * Starts all threads and processes of Node that Quorate needs, except that of disk/syncs.ts.
+ * Starts all threads and processes of Node that Quorate needs.
  *
- * Invariants: under `node --permission`, a helper may do no more than its parent. Each message of a
- * helper comes from our code. Under `node --watch`, a variable in the environment makes Node report
- * each module that it loads, over the same channel. A parent would take that report for an answer.
+ * Invariants: under `node --permission`, a helper may do no more than its parent, except the thread
+ * that syncs files. Each message of a helper comes from our code. Under `node --watch`, a variable
+ * in the environment makes Node report each module that it loads, over the same channel. A parent
+ * would take that report for an answer.
  */
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
@@ -14,6 +15,11 @@ import { permissionFlags, withPermissions } from './permissions.ts';
  * this process, such as loaders and profilers, but only its permissions. */
 export function startThread(script: string, options: WorkerOptions = {}): Worker {
   return new Worker(script, { ...options, eval: true, execArgv: permissionFlags(), env: {} });
+}
+
+/** Like `startThread`, but outside of the permission model. Only disk/syncs.ts may use this. */
+export function startUnrestrictedThread(script: string, options: WorkerOptions): Worker {
+  return new Worker(script, { ...options, eval: true, execArgv: [], env: {} });
 }
 
 /** Runs this process's Node, or the single executable, with these arguments. */

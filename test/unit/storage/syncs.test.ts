@@ -16,4 +16,10 @@ test("no other file of a server or of its child processes uses Node's calls", ()
   assert.equal(using, ['src/storage/disk/syncs.ts']);
 });
 
+test('no other file starts a thread without restrictions', () => {
+  const uses = (file: string) => readFileSync(file, 'utf8').includes('startUnrestrictedThread');
+  const expected = ['src/storage/disk/syncs.ts', 'src/storage/store/start-helper.ts'];
+  assert.equal(globSync('src/**/*.ts').filter(uses).sort(), expected);
+});
+
 test.run();

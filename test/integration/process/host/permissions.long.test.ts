@@ -45,7 +45,8 @@ async function run(flags: readonly string[], text: string, more = {}): Promise<s
 }
 
 const library = `import { connect, createServer } from ${moduleAt('dist/program/index.js')};
-  const usual = { listen: '127.0.0.1:0', mdns: false, segmentBytesMax: '4MiB', logLevel: 'error' };`;
+  const small = { segmentBytesMax: '4MiB', logLevel: 'error' };
+  const usual = { listen: '127.0.0.1:0', mdns: false, ...small };`;
 
 /** A program that prints why a server with these options does not start. */
 const refused = (options: object): string => `${library}
@@ -82,7 +83,8 @@ test('without child processes, a server restarts, and another takes its snapshot
       for (let at = 0; at < 150; at++) await client.put(value + at, value.repeat(20_000));
     }
     await using first = await createServer(options);
-    await using second = await createServer({ ...options, data: 'allowed/b', peers: first.addresses });
+    const peers = first.addresses;
+    await using second = await createServer({ ...options, data: 'allowed/b', peers });
     await second.ready();
     await using client = await connect({ server: second });
     const { count } = await client.range({ prefix: '' }, { countOnly: true, consistency: 'stale' });
@@ -96,13 +98,14 @@ test('continuous backups work, and a server is restored from them', async () => 
   fs.mkdirSync(join(directory, 'allowed/backups'));
   const program = `${library}
     const options = { ...usual, id: 'a' };
+    const backupTo = 'allowed/backups';
     {
-      await using server = await createServer({ ...options, data: 'allowed/a', backupTo: 'allowed/backups' });
+      await using server = await createServer({ ...options, data: 'allowed/a', backupTo });
       await using client = await connect({ server, timeoutMillis: 60_000 });
       await client.put('colour', 'blue');
       while (!server.status().backup?.ageMillis) await new Promise((go) => setTimeout(go, 100));
     }
-    const restoreFrom = 'allowed/backups/' + (await import('node:fs')).readdirSync('allowed/backups')[0];
+    const restoreFrom = backupTo + '/' + (await import('node:fs')).readdirSync(backupTo)[0];
     await using server = await createServer({ ...options, data: 'allowed/b', restoreFrom });
     await using client = await connect({ server, timeoutMillis: 60_000 });
     console.log(String(Buffer.from((await client.get('colour')).value)));`;
@@ -113,7 +116,8 @@ test('continuous backups work, and a server is restored from them', async () => 
 /** A program that prints what it may do, then a thread of it, and then a child process. */
 function probing(before: string): string {
   const paths = ['allowed/a', 'other/a', 'other/allowed/a'].map((path) => join(directory, path));
-  const probe = `[...${JSON.stringify(paths)}.map((path) => process.permission?.has('fs.write', path)),
+  const probe = `[
+    ...${JSON.stringify(paths)}.map((path) => process.permission?.has('fs.write', path)),
     process.permission?.has('net')].join()`;
   return `
     import { once } from 'node:events';
@@ -169,9 +173,10 @@ test('a file that may be written can be synced, and a failed sync is reported', 
       (path) => promisify(sync)('fdatasync', fs.openSync(path, 'w')),
       (path) => writeSynced(path, 'text'),
     ];
+    const codeOf = (error) => error.code;
     // Linux cannot sync a device, so that error shows that the call has reached the system.
     for (const path of ['allowed/file', 'other/file', '/dev/null']) {
-      const codes = calls.map((call) => Promise.try(call, path).then(() => 'ok', ({ code }) => code));
+      const codes = calls.map((call) => Promise.try(call, path).then(() => 'ok', codeOf));
       console.log(...new Set(await Promise.all(codes)));
     }`;
   const printed = await run([...basics, ...inAllowed, '--allow-fs-write=/dev/null'], program);

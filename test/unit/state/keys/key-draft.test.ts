@@ -1,6 +1,6 @@
 /**
- * The draft of a transaction lists the keys that the store will have, and a range with a limit reads
- * few keys of it, however many keys the transaction changes.
+ * The draft of a transaction lists the keys that the store will have, and a range with a limit
+ * reads few keys of it, however many keys the transaction changes.
  */
 
 import sortedBTree from 'sorted-btree';
