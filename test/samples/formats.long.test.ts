@@ -15,7 +15,7 @@ import { testWith, tool } from '../requirements.ts';
 import { quorate } from '../support/process/commands.ts';
 import { eventually } from '../support/process/eventually.ts';
 import { type ServerProcess, Servers, statusAt } from '../support/process/servers.ts';
-import { filesIn, formatSample, unpack } from './format-samples.ts';
+import { filesIn, formatSample, formatSampleNames, unpack } from './format-samples.ts';
 import { writeFormatSample } from './format-writer.ts';
 import { Build, type Contents, password, readItems } from './items.ts';
 import { isAddingSamples } from './releases.ts';
@@ -24,8 +24,9 @@ const test = testWith(tool('tar', 'system'));
 
 const build = new Build('.');
 
-if (isAddingSamples && !fs.existsSync(formatSample(identityFormat))) {
-  await writeFormatSample(build, formatSample(identityFormat));
+const presentSample = `${identityFormat}-${machineVersions.newest}`;
+if (isAddingSamples && !fs.existsSync(formatSample(presentSample))) {
+  await writeFormatSample(build, formatSample(presentSample));
 }
 
 /** One situation of a sample, unpacked into the directory of some servers. */
@@ -48,13 +49,21 @@ async function assertRestored({ servers, expected }: Situation, name: string): P
 const restore = ({ at }: Situation, source: string, ...flags: readonly string[]) =>
   build.run(['snapshot', 'restore', at(source), '--id', 'new', '--data', at('new'), ...flags]);
 
-for (const format of [...migrations.map(({ from }) => from), identityFormat]) {
+/** The names of the samples by their format, the oldest first. */
+const samples = Map.groupBy(formatSampleNames().toSorted(), (name) => Number.parseInt(name, 10));
+
+test('each format has a sample', () => {
+  const formats = [...migrations.map(({ from }) => from), identityFormat];
+  assert.equal(new Set(samples.keys()), new Set(formats));
+});
+
+for (const sample of formatSampleNames()) {
   const given = (folder: string, name: string, run: (situation: Situation) => Promise<void>) => {
-    test(`format ${format}: ${name}`, async () => {
+    test(`sample ${sample}: ${name}`, async () => {
       const servers = new Servers();
       const at = (file: string): string => join(servers.directory, file);
       try {
-        unpack(format, folder, servers.directory);
+        unpack(sample, folder, servers.directory);
         const expected = JSON.parse(fs.readFileSync(at('contents.json'), 'utf8'));
         await run({ servers, expected, at });
       } finally {
@@ -81,6 +90,37 @@ for (const format of [...migrations.map(({ from }) => from), identityFormat]) {
     await build.run(['verify', at('a')]);
   });
 
+  given('file', 'a backup file is verified and restored, and stays as it is', async (situation) => {
+    const backup = situation.at('backup');
+    const bytes = fs.readFileSync(backup);
+    const summary = JSON.parse(await build.run(['snapshot', 'verify', backup, '--json']));
+    // The last frame ends with the hash, and a CRC.
+    const recorded = bytes.subarray(-36, -4).toString('hex');
+    assert.equal([summary.sha256, summary.bytes], [recorded, bytes.length]);
+    await restore(situation, 'backup');
+    assert.ok(fs.readFileSync(backup).equals(bytes));
+    await assertRestored(situation, 'new');
+  });
+
+  given('continuous', 'encrypted continuous backups are restored', async (situation) => {
+    await restore(situation, 'backups', '--key-file', situation.at('key'));
+    await assertRestored(situation, 'new');
+  });
+
+  given('three', 'three servers whose logs differ have the same items', async (situation) => {
+    const { servers, expected } = situation;
+    for (const name of ['a', 'b', 'c']) await servers.place(name);
+    await Promise.all(servers.all.map((server) => servers.start(server)));
+    await servers.leader();
+    for (const server of servers.all) {
+      await assertSame(server, expected);
+      assert.is((await statusAt(server.address)).machine?.version, machineVersions.newest);
+    }
+  });
+
+  // The other tests are about files, which the version of the state machine does not change.
+  if (samples.get(Number.parseInt(sample, 10))?.[0] !== sample) continue;
+
   given('killed', 'a backup of a stopped server leaves its format', async (situation) => {
     const { at } = situation;
     const before = filesIn(at('a'))['identity.json'];
@@ -95,31 +135,14 @@ for (const format of [...migrations.map(({ from }) => from), identityFormat]) {
     await assertRestored(situation, 'a');
   });
 
-  given('file', 'a backup file is verified and restored, and stays as it is', async (situation) => {
-    const backup = situation.at('backup');
-    const bytes = fs.readFileSync(backup);
-    const summary = JSON.parse(await build.run(['snapshot', 'verify', backup, '--json']));
-    // The last frame ends with the hash, and a CRC.
-    const recorded = bytes.subarray(-36, -4).toString('hex');
-    assert.equal([summary.sha256, summary.bytes], [recorded, bytes.length]);
-    await restore(situation, 'backup');
-    assert.ok(fs.readFileSync(backup).equals(bytes));
-    await assertRestored(situation, 'new');
-  });
-
   given('file', 'a restored directory starts for the first time', async (situation) => {
     for (const command of ['inspect', 'verify']) await build.run([command, situation.at('a')]);
     await assertRestored(situation, 'a');
   });
 
-  given('continuous', 'encrypted continuous backups are restored', async (situation) => {
-    await restore(situation, 'backups', '--key-file', situation.at('key'));
-    await assertRestored(situation, 'new');
-  });
-
   given('continuous', 'an upgraded server continues its backups', async (situation) => {
     const { servers, at } = situation;
-    unpack(format, 'killed', servers.directory);
+    unpack(sample, 'killed', servers.directory);
     const flags = ['--backup-to', at('backups'), '--backup-key-file', at('key')];
     const server = await servers.start(await servers.place('a'), { flags });
     const { revision } = await build.withClient(server.address, (client) => client.put('new', ''));
@@ -128,17 +151,6 @@ for (const format of [...migrations.map(({ from }) => from), identityFormat]) {
     await eventually('the upload of the log', async () => (await quorate(words)).code === 0);
     await server.kill();
     await assertRestored(situation, 'new');
-  });
-
-  given('three', 'three servers whose logs differ have the same items', async (situation) => {
-    const { servers, expected } = situation;
-    for (const name of ['a', 'b', 'c']) await servers.place(name);
-    await Promise.all(servers.all.map((server) => servers.start(server)));
-    await servers.leader();
-    for (const server of servers.all) {
-      await assertSame(server, expected);
-      assert.is((await statusAt(server.address)).machine?.version, machineVersions.newest);
-    }
   });
 
   given('rebuilt', 'a rebuilt cluster has all items, also on a new member', async (situation) => {

@@ -220,7 +220,7 @@ test('version 1 of the state machine works under an older leader, and ends with 
   const servers = new Servers(flags);
   try {
     // The older leader waits for the third member, which stays down.
-    unpack(9, 'three', servers.directory);
+    unpack('9', 'three', servers.directory);
     const [old, young] = [await servers.place('a'), await servers.place('b')];
     await Promise.all([servers.start(old, { program }), servers.start(young, { flags: patient })]);
     const client = await servers.client({ only: young });

@@ -13,6 +13,7 @@ import { until } from '../../../../src/client/support/abort.ts';
 import type { MachineOptions, StateMachine } from '../../../../src/client/types/machine-shapes.ts';
 import { type Command, operationsOf } from '../../../../src/state/commands/commands.ts';
 import { machineVersions } from '../../../../src/state/versions.ts';
+import { samplesNamed } from '../../../samples/releases.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { MemoryBackup } from '../../../support/client/memory-backup.ts';
 import { MemoryCluster } from '../../../support/client/memory-cluster.ts';
@@ -359,38 +360,37 @@ test('a submit whose result has expired says that its command was applied', asyn
   assert.is(await clock.until(ann.submit('next')), 3);
 });
 
-test('a machine of release 0.2.0 opens, is compared with its votes, and goes on', async () => {
-  const { clock, clientAt, stream } = stage();
-  const client = clientAt('a');
-  for (const line of fs
-    .readFileSync('test/samples/0.2.0/machine.jsonl', 'utf8')
-    .trim()
-    .split('\n')) {
-    const { name, firstSeq, records } = JSON.parse(line);
-    const trimmed = Array.from({ length: firstSeq - 1 }, () => ({ text: '' }));
-    for (const { text, key } of [...trimmed, ...records]) {
-      await clock.until(client.append(text, { stream: name, ...(key && { key }) }));
+for (const path of samplesNamed('machine.jsonl')) {
+  test(`the machine in ${path} opens, is compared with its votes, and goes on`, async () => {
+    const { clock, clientAt, stream } = stage();
+    const client = clientAt('a');
+    for (const line of fs.readFileSync(path, 'utf8').trim().split('\n')) {
+      const { name, firstSeq, records } = JSON.parse(line);
+      const trimmed = Array.from({ length: firstSeq - 1 }, () => ({ text: '' }));
+      for (const { text, key } of [...trimmed, ...records]) {
+        await clock.until(client.append(text, { stream: name, ...(key && { key }) }));
+      }
+      await clock.until(client.trim(firstSeq, { stream: name, force: true }));
     }
-    await clock.until(client.trim(firstSeq, { stream: name, force: true }));
-  }
-  const open = (fee: number) => {
-    const apply = (accounts: Map<string, number>, { name = '', amount = 0 }) =>
-      accounts.set(name, (accounts.get(name) ?? 0) + amount - fee).get(name);
-    return clock.until(client.machine('list', { initial: new Map(), apply, snapshotBytes: 1 }));
-  };
-  assert.is((await errorOf(open(1))).code, 'DAMAGED');
-  const before = Number(stream('snapshots')?.nextSeq);
-  for (const ann of [215, 220]) {
-    const bank = await open(0);
-    const first = bank.submit({ name: 'bob', amount: 7 }, { idempotencyKey: 'first' });
-    const results = await clock.until(
-      Promise.all([first, bank.submit({ name: 'ann', amount: 5 })]),
-    );
-    assert.equal([results, bank.state.get('bob')], [[7, ann], 7]);
-    await clock.until(bank.close());
-  }
-  assert.ok(Number(stream('snapshots')?.firstSeq) >= before);
-});
+    const open = (fee: number) => {
+      const apply = (accounts: Map<string, number>, { name = '', amount = 0 }) =>
+        accounts.set(name, (accounts.get(name) ?? 0) + amount - fee).get(name);
+      return clock.until(client.machine('list', { initial: new Map(), apply, snapshotBytes: 1 }));
+    };
+    assert.is((await errorOf(open(1))).code, 'DAMAGED');
+    const before = Number(stream('snapshots')?.nextSeq);
+    for (const ann of [215, 220]) {
+      const bank = await open(0);
+      const first = bank.submit({ name: 'bob', amount: 7 }, { idempotencyKey: 'first' });
+      const results = await clock.until(
+        Promise.all([first, bank.submit({ name: 'ann', amount: 5 })]),
+      );
+      assert.equal([results, bank.state.get('bob')], [[7, ann], 7]);
+      await clock.until(bank.close());
+    }
+    assert.ok(Number(stream('snapshots')?.firstSeq) >= before);
+  });
+}
 
 test('a participant whose state is outvoted ends, and saves no snapshot', async () => {
   const { clock, open, errors, stream } = stage();

@@ -44,9 +44,9 @@ let copies = 0;
 
 // The old directory has all that a step converts: a store and a snapshot. It needs no log.
 test.before(() => {
-  unpack(9, 'killed', root);
+  unpack('9', 'killed', root);
   fs.renameSync(join(root, 'a'), join(root, 'whole'));
-  unpack(9, 'file', root);
+  unpack('9', 'file', root);
   fs.cpSync(join(root, 'a/snapshots'), join(old, 'snapshots'), { recursive: true });
   for (const name of ['store', 'identity.json']) {
     fs.cpSync(join(root, 'whole', name), join(old, name), { recursive: true });
