@@ -36,7 +36,6 @@ only = $(foreach word,$(subst $(comma), ,$(ONLY)),$(call quote,$(word)))
 test_flags = $(call flag,--jobs,$(JOBS)) $(if $(STRICT),--strict) $(if $(FAILED),--failed) \
   $(if $(COVERAGE),--coverage) $(call flag,--except,$(EXCEPT)) $(only)
 server_flags = \
-  $(call flag,--mode,$(MODE)) \
   $(call flag,--id,$(SERVER_ID)) \
   $(call flag,--listen,$(if $(findstring :,$(HOST)),[$(HOST:[%]=%)],$(HOST)):$(PORT)) \
   $(call flag,--advertise,$(ADVERTISE)) \
@@ -57,9 +56,10 @@ server_flags = \
   $(call flag,--log-level,$(LOG_LEVEL))
 
 # The variables that were given, but are no option of run-server: those of the command line, and the
-# usual slips in the environment. A make that runs the tests passes on its own EXCEPT.
+# usual slips in the environment. A make that runs the tests passes on its own EXCEPT. MODE is
+# accepted, and selects nothing: every server serves all protocols.
 given = $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(name)))
-unknown = $(filter-out $(if $(filter 0,$(MAKELEVEL)),,EXCEPT),$(sort \
+unknown = $(filter-out MODE $(if $(filter 0,$(MAKELEVEL)),,EXCEPT),$(sort \
   $(foreach name,$(given),$(if $(findstring $$($(name)),$(value server_flags)),,$(name))) \
   $(filter PEER peer peers,$(.VARIABLES))))
 
@@ -102,7 +102,7 @@ help:
 	@echo
 	@echo "A second server: make run-server SERVER_ID=server2 PORT=5556 PEERS=localhost:5555"
 	@echo "  more options: HOST ADVERTISE SECRET=FILE OPEN=1 DATA CLUSTER ZONE EXPECT LEADER=1 MDNS=0 METRICS"
-	@echo "  MODE LOG_LEVEL ELECTION_TIMEOUT_MIN ELECTION_TIMEOUT_MAX HEARTBEAT_INTERVAL MAX_MISSED_HEARTBEATS"
+	@echo "  LOG_LEVEL ELECTION_TIMEOUT_MIN ELECTION_TIMEOUT_MAX HEARTBEAT_INTERVAL MAX_MISSED_HEARTBEATS"
 	@echo "More targets: sim mutants lab compat soak soak-report (docs/dev/testing.md), bench-compare"
 	@echo "  (docs/design/performance.md), deb executable (docs/deploy), stale-read-demo,"
 	@echo "  release audit (docs/dev/releases.md), site-preview"

@@ -203,15 +203,15 @@ export interface ReplicaDetails {
  * waits for other reads. If it returns false, the read ends with `readNotWanted` (base/errors). */
 export type IsWanted = () => boolean;
 
-/** The parts of the applied state that the protocol front ends may read synchronously. */
+/** The parts of the applied state that the protocol front ends may read synchronously. The version
+ * of the state machine is left out: only consensus/version-gate.ts can tell whether a newer one is
+ * about to become active. */
 export type StateView = Pick<
   Machine,
   | 'stage'
-  | 'version'
   | 'revision'
   | 'keyChanges'
   | 'freezeKeys'
-  | 'validateKeys'
   | 'streams'
   | 'znodes'
   | 'leases'

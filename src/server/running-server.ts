@@ -214,7 +214,6 @@ export class RunningServer implements ServerRun {
         incarnation: directory.identity.incarnation,
         name: config.id,
         version: programVersion(),
-        knowsStoreFile: true,
         ...(former === undefined ? {} : { formerClusterId: former.clusterId }),
         ...(hasPeers(config) && !isNameBound && { takesClusterName: true }),
         ...this.#restored?.self,

@@ -384,12 +384,6 @@ export class Machine {
     return { code: 'BAD_REQUEST', message: 'a transaction that writes is a command' };
   }
 
-  /** Returns the error with which the keys would reject a transaction now, or null. */
-  validateKeys(op: TxnOp): ErrorInfo | null {
-    const step = this.#parts.keys.check(op);
-    return 'code' in step ? step : null;
-  }
-
   /** The revision of the key-value store; 1 before the first change. */
   get revision(): number {
     return this.#parts.store.revision;

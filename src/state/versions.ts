@@ -35,8 +35,8 @@ export const firstVersion = 1;
  * command or change the behaviour of `apply`. */
 const newest = 3;
 
-/** The newest version of release 0.2.0, the oldest whose servers may connect. */
-const common = 2;
+/** The newest version of release 0.3.0, the oldest whose servers may connect. */
+const common = 3;
 
 /** The versions that this program supports. */
 export const machineVersions: MachineVersions = {

@@ -11,12 +11,12 @@ import { pathToFileURL } from 'node:url';
 const now = () => Number(process.hrtime.bigint()) / 1e6;
 const library = (build) => import(pathToFileURL(`${build}/dist/program/index.js`).href);
 
-/** What the program needs of Quorate. An embedded server of release 0.2 has no `flush`. */
+/** What the program needs of Quorate. */
 const talkerOf = (fleet, name, close) => ({
   name,
   listen: (topic, listener) => fleet.handle(topic, listener),
   serve: (handler) => fleet.handle('echo', handler),
-  flush: () => fleet.flush?.(),
+  flush: () => fleet.flush(),
   broadcast: (topic, data) => fleet.broadcast(topic, data),
   call: (to, data) => fleet.call(to, 'echo', data),
   close,

@@ -34,10 +34,6 @@ export const etcdErrors = {
     resourceExhausted,
     'quorate: in a transaction, or unless sorted by key, all ranges have up to 100,000 keys, 64 MiB',
   ),
-  rangesLost: {
-    code: statusCode.dataLoss,
-    message: 'quorate: the transaction has written, but its ranges are too large for the response',
-  },
   tooManyBytes: etcd(
     resourceExhausted,
     'quorate: a response has at most 2 GiB: use a limit, and read the rest after it',

@@ -12,7 +12,6 @@ import type { KeyResult, RangeResult, TxnResult } from '../../base/data.ts';
 import { keyAnswerBytesMax } from '../../base/limits.ts';
 import { Semaphore } from '../../base/semaphore.ts';
 import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
-import type { StateView } from '../../replica/api.ts';
 import { keyCountOf } from '../../state/commands/built-commands.ts';
 import type { Reply } from '../../state/commands/commands.ts';
 import {
@@ -21,11 +20,10 @@ import {
   leavesOf,
   type RangeOp,
   type TxnOp,
-  wholeRangesSince,
 } from '../../state/commands/key-commands.ts';
 import { replyOf } from '../common/api.ts';
-import { type Call, noMemory, replyDropped, whileOpen } from '../grpc/methods.ts';
-import { type EtcdContext, orFail } from './etcd-context.ts';
+import { type Call, noMemory, replyDropped } from '../grpc/methods.ts';
+import type { EtcdContext } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 
 /** The maximum number of keys that are read again for one response. The response is encoded in one
@@ -95,29 +93,18 @@ export class WholeRanges {
   /** Executes a transaction that may write, and calls `done` with all keys of its ranges. */
   write(txn: TxnOp, call: Call<object>, done: Done<TxnResult>): void {
     const { replica, options } = this.#context;
-    const propose = (op: TxnOp): void => {
-      // A compaction may come before the reply does. The transaction itself can cause one.
-      const release = this.#hold(op, replica.revision);
-      const answer = (reply: Reply): void => {
-        const result = replyOf(reply, 'txn');
-        this.complete(op, { result, revision: result.revision }, call, done);
-        release?.();
-      };
-      this.#context.execute(op, call, answer, (error) => {
-        release?.();
-        call.fail(etcdError(error));
-      });
-    };
     const op = withLimits(txn, Math.floor(options.responseBytesMax)) as TxnOp;
-    const isChecked = (replica.state?.version ?? 0) >= wholeRangesSince;
-    if (isChecked || leavesOf(op).every((leaf) => leaf.op !== 'range')) return propose(op);
-    // Version 2 of the state machine does not check ranges, so this server does that beforehand.
-    const check = orFail(call, (state: StateView) => {
-      const error = state.validateKeys(op);
-      if (error === null) propose(txn);
-      else call.fail(etcdError(error));
+    // A compaction may come before the reply does. The transaction itself can cause one.
+    const release = this.#hold(op, replica.revision);
+    const answer = (reply: Reply): void => {
+      const result = replyOf(reply, 'txn');
+      this.complete(op, { result, revision: result.revision }, call, done);
+      release?.();
+    };
+    this.#context.execute(op, call, answer, (error) => {
+      release?.();
+      call.fail(etcdError(error));
     });
-    replica.readState(check, whileOpen(call));
   }
 
   /** Completes the ranges of a result and calls `done`, or fails the call. After a write, no error
@@ -145,6 +132,7 @@ export class WholeRanges {
       clock.afterTurn(permit.release);
       if (error !== undefined) call.fail(error);
     };
+    const fail = (error: GrpcError): void => end(hasWritten ? etcdErrors.timedOut : error);
     const readNext = (): void => {
       const next = part.gaps.shift();
       if (next === undefined || call.isClosed) end();
@@ -153,11 +141,9 @@ export class WholeRanges {
       const { range, gap, changes } = next;
       const at = { revision: range.revision || before, local: { ...left, changes } };
       replica.readKeys({ ...range, ...at, page: 'next' }, 'stale', (outcome) => {
-        if (!outcome.ok) return end(hasWritten ? etcdErrors.timedOut : etcdError(outcome.error));
+        if (!outcome.ok) return fail(etcdError(outcome.error));
         const whole = Object.assign(gap, replyOf(outcome.value.result, 'range'));
-        // Version 2 writes if other clients have enlarged a range since the check in `write`.
-        if (isCutShort(range, whole))
-          return end(etcdErrors[hasWritten ? 'rangesLost' : 'tooManyKeys']);
+        if (isCutShort(range, whole)) return fail(etcdErrors.tooManyKeys);
         // Only a transaction has further ranges to read, and its keys are never encoded.
         left.keysMax -= whole.keys.length;
         for (const { key, value } of whole.keys) left.bytesMax -= key.length + value.length;

@@ -40,6 +40,8 @@ or finds for this account. With --open it has none, and lets anyone in.`,
         if (name !== 'secretFile' && name !== 'open') parser.addOption(optionOf(name, setting));
       }
     }
+    // The server rejects this option with a reason. The parser would suggest --role instead.
+    parser.addOption(new Option('--mode <protocol>').hideHelp());
   },
   async run(_given, _context, parser) {
     const { runServer } = await import('../../server/process/run.ts');

@@ -426,8 +426,9 @@ export class Consumer implements DeliveryOwner {
 
   /** Reads the delivered records from the server. @param hasTurn the request was for a lone run */
   async #receive({ seqs, deliveries, index }: Delivered, hasTurn: boolean): Promise<void> {
-    const isLone = deliveries > 1 && (seqs.length === 0 || deliveries === this.#loneDelivery);
-    if (isLone && !hasTurn) return this.#askForTurn(seqs);
+    const isKeptBack = deliveries > 1 && seqs.length === 0;
+    if (isKeptBack && !hasTurn) return this.#askForTurn();
+    const isLone = deliveries > 1 && deliveries === this.#loneDelivery;
     if (seqs.length > 0) this.#sawRedelivery = deliveries > 1;
     const nowMillis = this.#deps.clock.monotonicMillis();
     const runs = await Promise.all(runsOf(seqs).map(([from, end]) => this.#read(from, end, index)));
@@ -438,9 +439,7 @@ export class Consumer implements DeliveryOwner {
     else if (hasTurn) this.#endTurn();
   }
 
-  /** @param seqs the record that must run alone, if version 1 of the state machine has delivered it */
-  #askForTurn(seqs: readonly number[]): void {
-    this.#results.returned.push(...seqs);
+  #askForTurn(): void {
     this.#returnPrefetched(Number.POSITIVE_INFINITY);
     if (this.#state !== 'running') return;
     this.#turn = 'wanted';

@@ -348,16 +348,14 @@ export class SessionCommand extends NumberedWrite implements Receiver {
   refuseLarge({ code, expected }: ErrorInfo): boolean {
     const records = code === 'TOO_LARGE' ? (this.group?.records ?? []) : [];
     const count = records.length;
-    if (count < 2 || this.waiters.length === 0) return false;
-    // Servers of 0.2.0 do not name their limit, but the largest record is above it.
-    const most = expected ?? Math.max(...records.map(({ length }) => length)) - 1;
+    if (expected === undefined || count < 2 || this.waiters.length === 0) return false;
     this.#call = null;
     for (let at = count - 1; at >= 0; at--) {
       const waiter = this.waiters[at] as Waiter;
-      if ((records[at] as Uint8Array).length <= most) continue;
+      if ((records[at] as Uint8Array).length <= expected) continue;
       const message = `a record of ${this.remove(at)} bytes is above the server's record-bytes-max`;
       waiter.watch?.stop();
-      waiter.reject(new QuorateError(code, message, expected ? { expected } : {}));
+      waiter.reject(new QuorateError(code, message, { expected }));
     }
     return records.length > 0 && records.length < count;
   }

@@ -15,7 +15,6 @@ import {
   type Writable,
 } from '../protobuf.ts';
 import type { ClusterStatus, ObservedStatus, Verdict } from './client-messages.ts';
-import { verdictOf } from './verdict.ts';
 
 /** The generated definitions of the methods of `quorate.v1`, by method name. */
 export const methods = v1.QuorateDefinition.methods;
@@ -65,12 +64,13 @@ export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
 }
 
 /** Converts a response of Status to `ClusterStatus`. The optional fields that the server does not
- * report are missing, not null. A server of 0.2.0 sends no verdict, so its status is judged here.
- * @throws ProtobufError if the response does not describe its server */
+ * report are missing, not null.
+ * @throws ProtobufError if the response does not describe its server, or has no verdict */
 export function statusOf({ verdict, ...response }: Decoded<v1.StatusResponse>): ClusterStatus {
   const { backup, differingSettings, waitingForSpace, missingLinks, evictedIds, self, ...rest } =
     response;
   if (self === null) throw new ProtobufError('the status does not describe its server');
+  if (verdict === null) throw new ProtobufError('the status has no verdict');
   const { run, open, certificates, ...always } = self;
   const reported = {
     ...(run !== null && { run }),
@@ -85,5 +85,5 @@ export function statusOf({ verdict, ...response }: Decoded<v1.StatusResponse>): 
     ...(evictedIds.length > 0 && { evictedIds }),
   };
   const status = { ...rest, ...optional, self: { ...always, ...reported } } as ObservedStatus;
-  return { ...status, verdict: (verdict as Verdict | null) ?? verdictOf(status) };
+  return { ...status, verdict: verdict as Verdict };
 }

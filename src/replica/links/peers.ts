@@ -53,11 +53,11 @@ export function whyIncompatible(self: SelfIdentity, other: Handshake): string | 
       'install the same version on both'
     );
   }
-  // The number of the protocol cannot tell 0.1 from 0.2, which accepts no other number.
-  if (!other.version.startsWith('0.1.')) return null;
+  // The number of the protocol cannot tell these releases from 0.3, which accepts no other number.
+  if (!/^0\.[12]\./.test(other.version)) return null;
   return (
     `${other.name} (version ${other.version}) is too old for ${self.name} (version ` +
-    `${self.version}): stop all servers and upgrade them together, or first upgrade each to 0.2`
+    `${self.version}): stop all servers and upgrade them together, as the changelog says`
   );
 }
 

@@ -73,6 +73,10 @@ export interface ConfigSources {
 const unknownShownMax = 5;
 const errorBytesMax = 2000;
 
+/** The error for a setting of 0.3.0. The usual error would suggest settings with similar names. */
+const modeIsGone =
+  'there is no setting "mode" any more: remove it. All protocols are always served';
+
 /** Reads and checks all sources. */
 export function readConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
@@ -86,7 +90,7 @@ export function readConfig(sources: ConfigSources): ConfigResult {
     if (read.success) values[name] = read.output;
     else errors.push(`${given.source}: ${read.issues[0].message}`);
   }
-  errors.push(...validateNames(file, sources.options ?? {}), ...nearVariables(sources.environment));
+  errors.push(...validateNames(file, sources), ...nearVariables(sources.environment));
   const { listen, ...rest } = values as SettingValues;
   const data = rest.data ?? `data/${rest.id}`;
   const secret = secretOf(rest.secretFile, sources.secret, errors);
@@ -118,12 +122,16 @@ export function withAbsolutePaths(config: ServerConfig): ServerConfig {
 }
 
 /** Errors for names that are no settings. The command line checks its flags itself. */
-function validateNames(file: RawConfig, options: RawConfig): string[] {
+function validateNames(given: RawConfig, sources: ConfigSources): string[] {
+  const { mode: inFile, ...file } = given;
+  const { mode: inOptions, ...options } = sources.options ?? {};
+  const hasMode = [inFile, inOptions, sources.flags['mode']].some((mode) => mode !== undefined);
   const names = Object.keys(settings);
   const keys = names.map(settingName);
   const unknown = Object.keys(file).filter((key) => !keys.includes(key));
   const more = unknown.length - unknownShownMax;
   return [
+    ...(hasMode ? [modeIsGone] : []),
     ...unknown.slice(0, unknownShownMax).map((key, at) => {
       const known = at === 0 ? ` (known: ${keys.join(', ')})` : '';
       return `config file: unknown setting "${oneLine(key, 100)}"${known}`;

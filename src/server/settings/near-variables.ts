@@ -8,7 +8,7 @@ import { settingName, settings } from './settings.ts';
 
 const prefix = 'QUORATE_';
 
-/** Shorter names are one letter away from ordinary words: ID from IP, MODE from NODE. */
+/** Shorter names are one letter away from ordinary words: ID from IP, ZONE from NONE. */
 const nameCharsMin = 5;
 
 /** The environment variable of a setting, given its name in camel case. */

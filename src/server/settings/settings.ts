@@ -170,9 +170,6 @@ const network = {
       'As in etcd, it applies to JSON and `/metrics` without TLS, ' +
       'and not to the console or to `metrics-listen`',
   }),
-  mode: setting(oneOf('mode', ['native', 'grpc', 'http', 'etcd', 'zookeeper']), null, {
-    help: 'not needed: all protocols are always served',
-  }),
 };
 
 const security = {

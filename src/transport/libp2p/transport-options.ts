@@ -143,8 +143,7 @@ const channelRules: Readonly<Record<Channel, QueueRules>> = {
   gossip: { frameBytesMax: 64 * kibibyte, queuedBytesMax: mebibyte, overflow: 'dropOldest' },
   snapshot: { frameBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
   messages: {
-    // A broadcast of 0.2 has a wrapper (envelope-codec.ts), which needs extra space.
-    frameBytesMax: envelopeBytesMax + kibibyte,
+    frameBytesMax: envelopeBytesMax,
     queuedBytesMax: 8 * mebibyte,
     overflow: 'reject',
   },

@@ -3,7 +3,6 @@
  * frame for one member names both ends, because a third member may relay it.
  */
 
-import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import {
   added,
   flag,
@@ -113,14 +112,5 @@ export function encodeEnvelope(envelope: Envelope): Uint8Array {
 
 /** Reads a frame. Its data is a view of the bytes. @throws WireError if it is malformed */
 export function decodeEnvelope(frame: Uint8Array): Envelope {
-  return codec.decode(frame[0] === wrapperTag ? unwrap(unwrap(frame)) : frame);
-}
-
-/** Servers of 0.2 wrap a broadcast twice in protobuf's field 2, whose tag this is. They also read
- * plain frames, so no envelope may get this code while they can be members. */
-const wrapperTag = 0x12;
-
-function unwrap(field: Uint8Array): Uint8Array {
-  const reader = new ByteReader(field.subarray(1));
-  return reader.raw(reader.varint());
+  return codec.decode(frame);
 }

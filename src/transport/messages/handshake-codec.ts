@@ -50,7 +50,6 @@ const schema: Schema<Handshake> = v.object({
   replaces: v.exactOptional(v.object({ clusterIds: v.array(hexId) })),
   whyReplaced: v.exactOptional(line(reasonBytesMax)),
   waitsForSpace: v.exactOptional(v.boolean()),
-  knowsStoreFile: v.exactOptional(v.boolean()),
 });
 
 /** Writes a handshake. @throws WireError if the peer would reject it */

@@ -60,8 +60,6 @@ export interface Handshake {
   /** True if the sender cannot join, or install a snapshot, until its disk has space.
    * @default it does not wait for space */
   readonly waitsForSpace?: boolean;
-  /** Every server sets this, because one of 0.2.0 otherwise asks for rows, not the store's file. */
-  readonly knowsStoreFile?: boolean;
 }
 
 /** Describes the cluster that a server has restored from a backup, and has not started yet. */

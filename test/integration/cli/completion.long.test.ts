@@ -42,7 +42,7 @@ const places: readonly (readonly [string, readonly string[]])[] = [
   ['snapshot r', ['restore']],
   ['snapshot save ', ['(files)']],
   ['snapshot restore one.backup --data ', ['(directories)']],
-  ['start --mode ', ['native', 'grpc', 'http', 'etcd', 'zookeeper']],
+  ['start --console ', ['off', 'read', 'write']],
   ['start --log-level w', ['warn']],
   ['watch colour --on', ['--only']],
   ['watch colour --only ', ['put', 'delete']],

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../../requirements.ts';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '6ae949ba792bb4ca1c4455eb6f9c9333718909a3';
+const pinnedCommit = 'f2230e4969e4beb7082333a112605e280a253179';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 

@@ -6,14 +6,15 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConsumeOptions, Job } from '../../../src/client/types/group-shapes.ts';
+import { machineVersions } from '../../../src/state/versions.ts';
 import { world } from '../../support/client/world.ts';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-/** A cluster with jobs by queue. @param version 1: its servers cannot keep a delivery back */
-async function queues(jobs: Record<string, readonly string[]>, version = 2) {
+/** A cluster with jobs by queue. */
+async function queues(jobs: Record<string, readonly string[]>) {
   const { clock, cluster } = world();
-  cluster.apply({ op: 'raiseVersion', version });
+  cluster.apply({ op: 'raiseVersion', version: machineVersions.newest });
   const client = cluster.client();
   for (const [stream, all] of Object.entries(jobs)) {
     await clock.until(client.appendBatch(all, { stream }));
@@ -57,12 +58,8 @@ test('only the jobs that crash their worker become dead letters', async () => {
     { jobs: { a: ['1', 'bad', '2', '3'] }, concurrency: 1 },
   ];
   for (const { jobs, concurrency } of layouts) {
-    for (const [deliveriesMax, version] of [
-      [1, 2],
-      [3, 2],
-      [2, 1],
-    ] as const) {
-      const { sleep, dead, life } = await queues(jobs, version);
+    for (const deliveriesMax of [1, 2, 3]) {
+      const { sleep, dead, life } = await queues(jobs);
       const done = new Set<string>();
       let crashes = 0;
       for (let count = 0; count < 2 * deliveriesMax + 3; count++) {
@@ -77,7 +74,7 @@ test('only the jobs that crash their worker become dead letters', async () => {
       const bad = Object.values(jobs)
         .flat()
         .filter((one) => one === 'bad');
-      const what = JSON.stringify({ jobs, concurrency, deliveriesMax, version });
+      const what = JSON.stringify({ jobs, concurrency, deliveriesMax });
       assert.equal([await dead(), [...done].sort()], [bad, ['1', '2', '3']], what);
       const isSole = concurrency === 1 && Object.keys(jobs).length === 1;
       assert.ok(crashes <= bad.length * (deliveriesMax + (isSole ? 0 : 1)), what);

@@ -14,7 +14,6 @@ import { toUseLease } from '../../../state/commands/auth-commands.ts';
 import { toConsume, type UntaggedCommand } from '../../../state/commands/built-commands.ts';
 import type { Reply } from '../../../state/commands/commands.ts';
 import type { Consume } from '../../../state/commands/group-commands.ts';
-import { firstVersion } from '../../../state/versions.ts';
 import { smallMessageBytes } from '../../admission/client-memory.ts';
 import { checkWhileWaiting, sessionOf } from '../../auth/guarded-calls.ts';
 import { type Backend, replyOf } from '../../common/api.ts';
@@ -68,11 +67,8 @@ export function groupMethods(backend: Backend) {
 
     consume: writing({
       command: ({ loneDelivery, ...request }) => {
-        // A leader of 0.2.0 keeps version 1 until it has heard of every member, and rejecting the
-        // command would stop the queue. The consumer then gets the record, and gives it back.
-        const isKnown = loneDelivery > 0 && (replica.state?.version ?? firstVersion) > firstVersion;
         const lease = consumerOf(request.lease);
-        return { op: 'consume', ...request, lease, ...(isKnown && { loneDelivery }) };
+        return { op: 'consume', ...request, lease, ...(loneDelivery > 0 && { loneDelivery }) };
       },
       response: (reply) => expect(reply, 'delivered'),
     }),

@@ -33,9 +33,6 @@ import {
 } from '../calls.ts';
 import { reportMembers } from './watch-members.ts';
 
-/** The version of the state machine that shows that all servers know programs that join. */
-const joinVersion = 3;
-
 /** The estimated memory of a topic besides its text, bytes. */
 const topicBytes = 300;
 
@@ -116,11 +113,6 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     }
     const denial = authorizer.decide(this.principal, 'Join', this.#loginError());
     if (denial !== null) throw failure(denial);
-    const version = local.hasCaughtUp ? replica.state?.version : undefined;
-    if (kind !== 'server' && (version ?? joinVersion) < joinVersion) {
-      const message = 'clients can join and send messages once all servers run 0.3';
-      throw failure({ code: 'UPGRADE_PENDING', message });
-    }
     const program = { ...hello, kind, name: programName(label, token), tags: tagsOf(hello.tags) };
     const attached = replica.programs.attach(program, {
       isFull: () => isFull(call, queuedBytesMax),

@@ -1,6 +1,6 @@
 /**
  * A transaction of etcd whose ranges exceed one answer of the store returns all of them, or writes
- * nothing: under both versions of the state machine, and at a server that lags or compacts.
+ * nothing, also at a server that lags or compacts.
  */
 
 import { test } from 'uvu';
@@ -24,14 +24,15 @@ import { Bench } from '../../../support/state/fixtures.ts';
 import { put, range, remove, txn } from '../../../support/state/key-ops.ts';
 
 const large = 'v'.repeat(1_000_000);
-const op = txn([], [put('x', 'new'), remove('a'), range('a..z')]);
+const whole = { keysMax: 100, bytesMax: 1e8 };
+const op = txn([], [put('x', 'new'), remove('a'), range('a..z', { whole })]);
 const takeAll = txn([], [txn([], [range('a..z')]), remove('a..z')]);
-const { tooManyKeys, rangesLost, timedOut } = etcdErrors;
+const { tooManyKeys, timedOut } = etcdErrors;
 
 /** A machine with the keys `a` to `g`, of which one answer has room for four. */
-function filled(version = 3): Bench {
+function filled(): Bench {
   const bench = new Bench();
-  bench.apply({ op: 'raiseVersion', version });
+  bench.apply({ op: 'raiseVersion', version: machineVersions.newest });
   for (const key of 'abcdefg') bench.put(key, large);
   return bench;
 }
@@ -103,32 +104,23 @@ class Server {
   }
 }
 
-for (const version of [2, 3]) {
-  test(`under version ${version}, a write returns all of its ranges, or changes nothing`, () => {
-    const write = (each: TxnOp, bytesMax: number) =>
-      new Server(filled(version), bytesMax).write(each);
-    assert.equal(write(takeAll, 8e6), ['abcdefg', 0]);
-    assert.equal(write(takeAll, 6e6), [tooManyKeys.message, 7]);
-    assert.equal(write(txn([], [remove('a..c'), range('a..z')]), 6e6), ['cdefg', 5]);
-    assert.equal(write(txn([], [remove('a..z'), range('a..z')]), 6e6), ['', 0]);
-    // The deletion moves the limit from six small keys to the large ones.
-    const server = new Server(filled(version), 6e6);
-    for (const key of '123456') server.bench.put(key, '');
-    const shifted = txn([], [remove('1..7'), range('1..z', { limit: 6 })]);
-    assert.equal(server.write(shifted), [tooManyKeys.message, 13]);
-  });
-}
+test('a write returns all of its ranges, or changes nothing', () => {
+  const write = (each: TxnOp, bytesMax: number) => new Server(filled(), bytesMax).write(each);
+  assert.equal(write(takeAll, 8e6), ['abcdefg', 0]);
+  assert.equal(write(takeAll, 6e6), [tooManyKeys.message, 7]);
+  assert.equal(write(txn([], [remove('a..c'), range('a..z')]), 6e6), ['cdefg', 5]);
+  assert.equal(write(txn([], [remove('a..z'), range('a..z')]), 6e6), ['', 0]);
+  // The deletion moves the limit from six small keys to the large ones.
+  const server = new Server(filled(), 6e6);
+  for (const key of '123456') server.bench.put(key, '');
+  const shifted = txn([], [remove('1..7'), range('1..z', { limit: 6 })]);
+  assert.equal(server.write(shifted), [tooManyKeys.message, 13]);
+});
 
-test('a range that grows on its way to the log is refused, or under version 2 reported', () => {
-  const outcomes = [3, 2].map((version) => {
-    const server = new Server(filled(version), 8e6);
-    server.before = () => server.bench.put('h', large + large);
-    return server.write(takeAll);
-  });
-  assert.equal(outcomes, [
-    [tooManyKeys.message, 8],
-    [rangesLost.message, 0],
-  ]);
+test('a range that grows on its way to the log is refused', () => {
+  const server = new Server(filled(), 8e6);
+  server.before = () => server.bench.put('h', large + large);
+  assert.equal(server.write(takeAll), [tooManyKeys.message, 8]);
 });
 
 test('deleted keys are returned, although they are compacted before the reply arrives', () => {
@@ -145,24 +137,24 @@ test('deleted keys are returned, although they are compacted before the reply ar
 });
 
 test('a range shows the writes of its transaction, at a server that has not applied it yet', () => {
-  const server = new Server(filled(2));
+  const server = new Server(filled());
   server.barrier = () => {
     server.bench.apply({ ...op, tag: null });
     return null;
   };
-  server.complete(op, filled(2));
+  server.complete(op, filled());
   assert.equal(server.settled(), ['bcdefgx']);
 });
 
 test('if the range cannot be read, the outcome of the write is reported as unknown', () => {
-  const server = new Server(filled(2));
+  const server = new Server(filled());
   server.barrier = () => ({ code: 'NO_LEADER', message: 'no leader' });
-  server.complete(op, filled(2));
+  server.complete(op, filled());
   assert.equal(server.settled(), [timedOut.message]);
 });
 
 test('writes that wait for their turn count for their client, until they leave', () => {
-  const server = new Server(filled(2));
+  const server = new Server(filled());
   const account = new ClientMemory(server.clock, 48 * mebibyte).open(() => assert.unreachable());
   account.authenticate();
   for (let n = 0; n < 5; n++) server.complete(op, server.bench, account);
