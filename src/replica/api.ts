@@ -274,8 +274,12 @@ export interface ReplicaApi {
   /** Users and roles as this server has applied them; null while it is in no cluster. */
   readonly auth: AuthView | null;
   /** Whether `auth` may be outdated: the log that this server had at its start, or that it needs in
-   * order to join, may have changes of permissions that are not applied yet. */
+   * order to join, may have changes of permissions that are not applied yet. Also true while
+   * `isAuthDue`. */
   isAuthPending(): boolean;
+  /** Whether `auth` is that of older data, for which the servers are about to turn authentication
+   * on (consensus/auth-upgrade.ts). */
+  readonly isAuthDue: boolean;
   /** Calls `changed` when users or roles have changed, also by a snapshot. The call comes before
    * watches and stream subscriptions get anything that was applied later.
    * @returns a function that unsubscribes */

@@ -38,6 +38,7 @@ import type { Channel, PeerId, Transport } from '../transport/transport.ts';
 import type { CommandOutcome, ReplicaApi } from './api.ts';
 import { guardedReads } from './checkpoints/guarded-store.ts';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.ts';
+import { AuthUpgrade, type AuthUpgradeDeps } from './consensus/auth-upgrade.ts';
 import {
   Driver,
   type DriverEvents,
@@ -81,6 +82,7 @@ export interface ReplicaOptions extends MemberSnapshotsOptions {
 export interface ReplicaDeps<Changes extends MembershipChanges = MembershipChanges>
   extends BaseDeps,
     Pick<ApplierDeps, 'meters'>,
+    Pick<AuthUpgradeDeps, 'newTokenKey'>,
     Pick<StateQuotaDeps, 'diskSpace'> {
   readonly rng: Rng;
   readonly refs: Refs;
@@ -177,6 +179,7 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
   readonly quota: StateQuota;
   /** Brings back this member, or the members that it leads, from a full disk. */
   readonly fullMembers: FullMembers;
+  readonly authUpgrade: AuthUpgrade;
   readonly pendingAuth: PendingAuth;
   readonly history: HistoryGuard;
   readonly #options: ReplicaOptions;
@@ -216,7 +219,6 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     this.machine = opened.state.machine;
     this.#opened = { store, state: opened.state, notes: opened.notes };
     const { machine } = this;
-    this.pendingAuth = new PendingAuth(joinIndex, { machine, store, recovered });
     const { configurationIndex: index, configuration } = recovered.base;
     const newest = recovered.configurations.at(-1) ?? { index, configuration };
     // The second newest configuration is known to be committed, because no change begins before the
@@ -261,6 +263,9 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     this.fullMembers = this.#makeFullMembers();
     this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
+    const authUpgrade = this.#makeAuthUpgrade();
+    this.authUpgrade = authUpgrade;
+    this.pendingAuth = new PendingAuth(joinIndex, { machine, authUpgrade, store, recovered });
     [this.versions, this.states] = this.#makeGuards();
     this.history = this.#makeHistoryGuard();
     this.#applier = this.#makeApplier();
@@ -279,6 +284,7 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       this.holds,
       this.membership,
       this.alarm,
+      this.authUpgrade,
       this.versions,
       this.#applier,
       this.history,
@@ -577,16 +583,22 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     });
   }
 
+  #makeAuthUpgrade(): AuthUpgrade {
+    const { core, machine, reads, requests } = this;
+    const execute = requests.execute.bind(requests);
+    return new AuthUpgrade({ ...this.#deps, core, machine, reads, execute });
+  }
+
   /** Creates the parts that protect the state machine: the gate for its version, and the check that
    * all members have equal states. */
   #makeGuards(): readonly [VersionGate, StateCheck] {
-    const { core, machine, requests, membership } = this;
+    const { core, machine, requests, membership, authUpgrade } = this;
     const { versions, stateCheckMillis } = this.#options;
     const { clock, log, gossip, transport, distrusted } = this.#deps;
     const execute = requests.execute.bind(requests);
     const parts = { clock, log, gossip, core, machine, execute };
     return [
-      new VersionGate(versions, { ...parts, isChanging: () => membership.isChanging }),
+      new VersionGate(versions, { ...parts, authUpgrade, isChanging: () => membership.isChanging }),
       new StateCheck(stateCheckMillis, {
         ...parts,
         selfPeerId: transport.self,

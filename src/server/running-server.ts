@@ -32,6 +32,7 @@ import { createTransport } from '../transport/libp2p/connections/libp2p-transpor
 import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
 import { createSigner } from '../transport/libp2p/signer.ts';
 import type { ClientStream } from '../transport/transport.ts';
+import { newTokenKey } from './auth/node-logins.ts';
 import type { Security } from './auth/security.ts';
 import type { NotedStart } from './cluster-note/lost-data.ts';
 import { bootstrapAlone, randomHex, sha256 } from './data-directory/bootstrap.ts';
@@ -162,10 +163,7 @@ export class RunningServer implements ServerRun {
         },
         ...deps.reports,
         secrets,
-        ...((config.open || config.localAccounts.length > 0) &&
-          config.secret === null && {
-            validateNewcomer: (at) => validateNewcomer(this.#node.api, at),
-          }),
+        ...this.#accessDeps(),
         create: () => this.#create(),
         startOver: (clusterName, heard) => {
           const next = { clusterName, heard, secret: secrets.taken };
@@ -188,6 +186,14 @@ export class RunningServer implements ServerRun {
     const upkeep = { ...config, usesTls: usesTls(config), hash: hashText };
     this.#upkeep = new EtcdUpkeep(upkeep, this.#node.api, backgroundClock);
     this.#upkeep.start();
+  }
+
+  /** What the node needs for access control, with a secret or without one. */
+  #accessDeps(): Pick<ClusterNodeDeps, 'newTokenKey' | 'validateNewcomer'> {
+    const { secret, open, localAccounts } = this.#config;
+    if (secret !== null) return { newTokenKey };
+    if (!open && localAccounts.length === 0) return {};
+    return { validateNewcomer: (at) => validateNewcomer(this.#node.api, at) };
   }
 
   #nodeOptions({ others, heard = [] }: RunHints, signer: Signer): ClusterNodeOptions {

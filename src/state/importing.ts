@@ -17,6 +17,7 @@ import { Machine, MachineParts } from './machine.ts';
 import { numbersBehind } from './new-cluster.ts';
 import type { Rows } from './rows/rows.ts';
 import { type RowsOf, StateRowError } from './snapshots/state-rows.ts';
+import { machineVersions } from './versions.ts';
 import { ZnodeImporting } from './zookeeper/znode-importing.ts';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
@@ -43,6 +44,9 @@ export class MachineImporting {
   constructor(rows?: Rows) {
     this.#parts = MachineParts.of(base, rows);
     this.#parts.lifecycle.markUsed();
+    // With an older version, the users of an etcd without authentication would pass for those of
+    // 0.2.0, and the first start would turn it on.
+    this.#parts.version.version = machineVersions.common;
   }
 
   /** Begins to import ZooKeeper's tree. The lease of each ZooKeeper session in `passwords` must

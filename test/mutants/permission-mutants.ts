@@ -361,6 +361,22 @@ export const permissionMutants: readonly Mutant[] = [
     why: 'a restarted server shows anyone the keys from before authentication was on',
   },
   {
+    name: 'auth-raised-before-the-log-is-applied',
+    file: 'src/replica/consensus/auth-upgrade.ts',
+    from: 'this.isDue || (machine.appliedTerm < term && machine.appliedIndex < inheritedIndex)',
+    to: 'this.isDue',
+    killer: { file: 'sim/scenarios/older-users.long.test.ts', test: 'stay limited' },
+    why: 'users of 0.2.0 that are in no checkpoint get all rights',
+  },
+  {
+    name: 'auth-due-counts-as-caught-up',
+    file: 'src/api/common/local-state.ts',
+    from: 'outcome.ok && this.#replica.isAuthDue',
+    to: 'false',
+    killer: { file: 'unit/api/common/local-state.test.ts', test: 'still to be turned on' },
+    why: 'users of 0.2.0 may do everything for a moment after the upgrade',
+  },
+  {
     name: 'auth-read-checked-once',
     file: 'src/api/auth/checked-call.ts',
     from: 'if (this.mayAnswer()) this.sendReply(message);',

@@ -90,6 +90,29 @@ for (const sample of formatSampleNames()) {
     await build.run(['verify', at('a')]);
   });
 
+  given('file', 'with a secret, users from before 0.3.0 stay limited', async (situation) => {
+    const { servers, at } = situation;
+    await restore(situation, 'backup');
+    await build.run(['secret', 'new', at('secret')]);
+    const flags = ['--secret-file', at('secret')];
+    const server = await servers.start(await servers.place('new'), { flags, peers: [] });
+    await server.says('ready to serve client requests');
+    const post = (path: string, body: object, headers = {}) =>
+      fetch(`http://${server.address}/v1/${path}`, {
+        method: 'POST',
+        body: JSON.stringify(body),
+        headers,
+      });
+    const key = 'items/store/colour';
+    const isOld = Number(sample.split('-')[1] ?? 1) < 3;
+    assert.is((await post('get?text', { key })).status, isOld ? 401 : 200);
+    if (!isOld) return;
+    const { token } = await (await post('authenticate', { name: 'store', password })).json();
+    const asUser = async (path: string) =>
+      (await post(path, { key }, { authorization: token })).status;
+    assert.equal([await asUser('get?text'), await asUser('delete?text')], [200, 403]);
+  });
+
   given('file', 'a backup file is verified and restored, and stays as it is', async (situation) => {
     const backup = situation.at('backup');
     const bytes = fs.readFileSync(backup);

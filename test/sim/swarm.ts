@@ -21,6 +21,7 @@ import {
 } from '../../src/cluster/membership/planner/policy.ts';
 import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.ts';
 import type { KeySizes } from '../../src/state/keys/key-values.ts';
+import type { MachineVersions } from '../../src/state/versions.ts';
 import type { NetworkHabits } from './env/network.ts';
 import type { DiskHabits } from './env/sim-disk.ts';
 import type { TransportHabits } from './env/sim-transport.ts';
@@ -191,8 +192,17 @@ export type DirectedClass = (typeof directedClasses)[number];
 /** The name of any kind. */
 export type FaultClass = (typeof faultClasses)[number];
 
+/** A program that all servers of a world run. */
+export interface Release {
+  readonly versions: MachineVersions;
+  /** Whether its replicas know that their cluster has a secret. */
+  readonly hasSecret: boolean;
+}
+
 /** All parameters drawn from a seed. */
 export interface Swarm {
+  /** The program with which the world begins. @default this one, without a secret */
+  readonly release?: Release;
   readonly servers: number;
   /** EXPECT of the initial servers; null: one creates the cluster alone and the others join. */
   readonly expect: number | null;

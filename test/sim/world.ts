@@ -39,7 +39,14 @@ import { ZoneFaults } from './faults/zone-faults.ts';
 import { HealingPhase } from './healing-phase.ts';
 import { type Mark, Marks } from './marks.ts';
 import { QuietPhase } from './quiet-phase.ts';
-import { clocksClass, drawSwarm, type FaultClass, type Swarm, upgradesClass } from './swarm.ts';
+import {
+  clocksClass,
+  drawSwarm,
+  type FaultClass,
+  type Release,
+  type Swarm,
+  upgradesClass,
+} from './swarm.ts';
 import { Trace } from './trace.ts';
 import { EtcdWork } from './workloads/etcd-work.ts';
 import { FleetWork } from './workloads/fleet-work.ts';
@@ -109,6 +116,8 @@ export class World {
   /** A bit of some log was flipped at random, so records may be lost. */
   hasRotted = false;
   readonly swarm: Swarm;
+  /** The program of the servers that start from now on. */
+  release: Release;
   readonly scheduler = new Scheduler();
   readonly trace: Trace;
   readonly marks = new Marks();
@@ -140,6 +149,7 @@ export class World {
     const { seed, servers, without } = options;
     this.random = randomStreamsOf(seed);
     this.swarm = swarm ?? drawSwarm(drawsOf(seed), { servers, without });
+    this.release = this.swarm.release ?? { versions: machineVersions, hasSecret: false };
     Object.assign(usualSizes, this.swarm.keySizes ?? realKeySizes);
     const { scheduler, marks } = this;
     this.trace = new Trace(scheduler, options.traceLines);
@@ -204,7 +214,7 @@ export class World {
 
   /** The machine versions that a program supports, up to `knows`. */
   versionsOf(knows: number): MachineVersions {
-    return this.swarm.faults.has(upgradesClass) ? upgradableVersions(knows) : machineVersions;
+    return this.swarm.faults.has(upgradesClass) ? upgradableVersions(knows) : this.release.versions;
   }
 
   /** Creates a process that starts now. */

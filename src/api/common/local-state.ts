@@ -17,6 +17,13 @@ import type { ServerSession } from './server-session.ts';
  * milliseconds. */
 const pauseMillis = 100;
 
+/** The error for catching up while `ReplicaApi.isAuthDue`. */
+const authIsDue: ErrorInfo = {
+  code: 'NO_LEADER',
+  message:
+    'the cluster is turning authentication on after an upgrade: try again, or use the secret',
+};
+
 /** Knows whether this server has applied everything that it has shown to a client. */
 export class LocalState {
   readonly #replica: ReplicaApi;
@@ -99,10 +106,12 @@ export class LocalState {
   }
 
   /** Makes an empty linearizable read. `answer` gets null once this server has applied everything
-   * that is committed now, or else the error of the read. */
+   * that is committed now, or else the error of the read. A state that still lacks its
+   * authentication does not count, because no permission can be checked by it. */
   catchUp(answer: (error: ErrorInfo | null) => void): void {
     const { longOutages } = this.#replica;
     this.#replica.readKeys(noKeys, 'linearizable', (outcome) => {
+      if (outcome.ok && this.#replica.isAuthDue) return answer(authIsDue);
       if (outcome.ok) this.#outagesSeen = Math.max(this.#outagesSeen, longOutages);
       this.#hasCaughtUp ||= outcome.ok;
       answer(outcome.ok ? null : outcome.error);

@@ -45,6 +45,14 @@ const transientCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'OVERLOADED',
 ]);
 
+/** Whether a write is worth repeating after this error. That includes the wait for a version of the
+ * state machine, if the gate expects it soon: a longer wait would hold up the session's later
+ * writes, which are those of other clients. */
+function isTransient({ code, retryAfterMillis }: ErrorInfo): boolean {
+  if (code === 'CHANGE_IN_PROGRESS') return retryAfterMillis !== undefined;
+  return transientCodes.has(code);
+}
+
 /** The codes with which the state machine rejects a write of a session without using up its
  * sequence number. */
 export const notAdmitted: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
@@ -224,9 +232,7 @@ export class ServerSession {
     this.executeRepeatable(command, (outcome) => {
       this.#isRegistering = false;
       if (!outcome.ok) {
-        const error = transientCodes.has(outcome.error.code)
-          ? noLeader(outcome.error)
-          : outcome.error;
+        const error = isTransient(outcome.error) ? noLeader(outcome.error) : outcome.error;
         for (const write of this.#waiting.drain()) this.#fail(write, error);
       } else if (outcome.value.kind === 'session') {
         this.#sender.session = outcome.value.session;
@@ -245,7 +251,7 @@ export class ServerSession {
     retag(bytes, tag);
     let isSending = true;
     this.#replica.execute(bytes, (outcome) => {
-      if (isSending && !outcome.ok && !transientCodes.has(outcome.error.code)) {
+      if (isSending && !outcome.ok && !isTransient(outcome.error)) {
         this.#rejections.push([write, outcome.error]);
       } else this.#answered(write, outcome);
     });
@@ -287,8 +293,8 @@ export class ServerSession {
     this.#pauseMillis = 0;
   }
 
-  #mayRepeat({ code }: ErrorInfo, deadline: number): boolean {
-    return transientCodes.has(code) && this.#clock.monotonicMillis() < deadline;
+  #mayRepeat(error: ErrorInfo, deadline: number): boolean {
+    return isTransient(error) && this.#clock.monotonicMillis() < deadline;
   }
 
   #fail(write: Write, error: ErrorInfo): void {

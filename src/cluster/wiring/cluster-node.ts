@@ -118,7 +118,7 @@ export interface ClusterNodeOptions extends Omit<ClusterFormationOptions, 'seeds
 
 export interface ClusterNodeDeps
   extends BaseDeps,
-    Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace'>,
+    Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace' | 'newTokenKey'>,
     Pick<ClusterFormationDeps, 'create' | 'startOver' | 'secrets'>,
     Pick<ControlDeps, 'validateNewcomer'>,
     Pick<UnusedClusterDeps, 'gaveUp'> {
@@ -268,6 +268,7 @@ export class ClusterNode {
       ...this.#deps,
       replica,
       status,
+      startsAsMember: this.#options.intent.kind === 'member',
       serving: () => this.#serving(),
       isEarly: () => this.#formation?.isEarly === true,
       isStopping: () => this.#handover.hasBegun,

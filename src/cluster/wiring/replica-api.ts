@@ -26,6 +26,8 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly isEarly: () => boolean;
   readonly isStopping: () => boolean;
   readonly status: () => ClusterStatus;
+  /** Whether the data directory belongs to a member. Its replica starts after the ports are open. */
+  readonly startsAsMember: boolean;
   /** Called whenever a client's command is handed to the member. */
   readonly served: () => void;
   readonly peers: Pick<Peers, 'self' | 'addressesOfMembers'>;
@@ -90,6 +92,10 @@ class CurrentValues {
 
   get auth() {
     return this.#replica?.machine.auth ?? null;
+  }
+
+  get isAuthDue() {
+    return this.#replica?.authUpgrade.isDue === true;
   }
 
   get znodes() {
@@ -170,10 +176,12 @@ function reports(deps: ReplicaApiDeps) {
     programs: deps.programs,
     details: () => detailsOf(deps),
     usages: () => replica()?.usages() ?? [],
-    // A server that joins again after an eviction has set its users aside, but still has metrics of
-    // their requests. So authentication counts as pending, not as off.
+    // A member that starts has not read its users yet. A server that joins again after an eviction
+    // has set them aside, but still has metrics of their requests. For both, authentication counts
+    // as pending, not as off.
     isAuthPending: () =>
-      replica()?.pendingAuth.isPending ?? peers.self.formerClusterId !== undefined,
+      replica()?.pendingAuth.isPending ??
+      (deps.startsAsMember || peers.self.formerClusterId !== undefined),
     leaderless: () => deps.leaders.leaderless(),
     noLeader: () => replica()?.links.noLeader() ?? deps.notMember(),
     serverHello: () => {

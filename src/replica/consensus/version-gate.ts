@@ -10,8 +10,10 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { Index } from '../../raft/types.ts';
 import {
   type VersionOutlook,
+  type VersionWitness,
   versionOutlook,
   whyNotNewer,
 } from '../../state/cluster/version-outlook.ts';
@@ -20,20 +22,22 @@ import type { Machine } from '../../state/machine.ts';
 import type { MachineVersions } from '../../state/versions.ts';
 import type { RecordSource } from '../../transport/messages/member-record.ts';
 import type { PartDeps } from '../part-deps.ts';
+import type { AuthUpgrade } from './auth-upgrade.ts';
 
 /** How often the leader checks whether all members support a newer version, milliseconds. */
 const checkMillis = 200;
 
-/** When a client may retry a command that waits for an upgrade, milliseconds. */
-const retryAfterMillis = 500;
+/** When a client may retry a command whose version is about to become active, milliseconds. */
+const retryAfterMillis = checkMillis;
 
-/** How long after a member's start the gossip records of running members may still be on their way,
- * milliseconds. A member without a record after that is down, and may stay so. */
+/** How long the gossip records of running members may be on their way, milliseconds. A member
+ * without a record after that is down, and may stay so. */
 const recordsMillis = 5000;
 
 export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly machine: Pick<Machine, 'version'>;
   readonly gossip: RecordSource;
+  readonly authUpgrade: Pick<AuthUpgrade, 'delaysRaise'>;
   /** Whether the set of members is about to change. No version is activated meanwhile, because a
    * new member may be too old for it. */
   readonly isChanging: () => boolean;
@@ -44,7 +48,9 @@ export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'ex
 export class VersionGate {
   readonly #versions: MachineVersions;
   readonly #deps: VersionGateDeps;
-  readonly #startedAt: number;
+  /** When a command was first refused under the configuration with this index, monotonic
+   * milliseconds; null: none was refused. */
+  #firstRefusal: { readonly configurationIndex: Index; readonly at: number } | null = null;
   #checkAt = Number.NEGATIVE_INFINITY;
   /** The state machine version that this server has proposed to activate; 0: no proposal is
    * open. */
@@ -53,10 +59,11 @@ export class VersionGate {
   constructor(versions: MachineVersions, deps: VersionGateDeps) {
     this.#versions = versions;
     this.#deps = deps;
-    this.#startedAt = deps.clock.monotonicMillis();
   }
 
-  /** Why this command may not enter the log now; null: it may. */
+  /** Why this command may not enter the log now; null: it may. Clients give up after
+   * UPGRADE_PENDING, so that code needs a member that has reported a version that is too old.
+   * Otherwise the code is CHANGE_IN_PROGRESS, with `retryAfterMillis` if the wait will be short. */
   error(command: Uint8Array): ErrorInfo | null {
     const { version } = this.#deps.machine;
     // In the usual case this program's newest version is active, and the command need not be
@@ -64,14 +71,23 @@ export class VersionGate {
     if (version >= this.#versions.newest) return null;
     const needed = this.#neededBy(command);
     if (needed <= version) return null;
-    const outlook = this.#outlook();
-    const why = whyNotNewer(outlook) ?? 'it becomes active in a moment';
+    const lagging = this.#witnesses().filter(({ newest }) => (newest ?? 0) < needed);
+    const why = whyNotNewer({ next: needed, lagging }) ?? 'it becomes active in a moment';
     const message = `this needs state machine version ${needed}, but ${version} is active; ${why}`;
-    // Clients give up after UPGRADE_PENDING, so that code would fail their calls after a start
-    // although no member is old.
-    const isEarly = this.#deps.clock.monotonicMillis() - this.#startedAt < recordsMillis;
-    const isSoon = outlook.lagging.every(({ newest }) => newest === null && isEarly);
-    return { code: isSoon ? 'CHANGE_IN_PROGRESS' : 'UPGRADE_PENDING', message, retryAfterMillis };
+    if (lagging.some(({ newest }) => newest !== null)) return { code: 'UPGRADE_PENDING', message };
+    const isSoon = lagging.length === 0 || needed <= this.#versions.common || this.#awaitsRecords();
+    return { code: 'CHANGE_IN_PROGRESS', message, ...(isSoon && { retryAfterMillis }) };
+  }
+
+  /** Whether the records of silent members may still be on their way. The time counts from the
+   * first refusal, and anew after each change of the members. */
+  #awaitsRecords(): boolean {
+    const { configurationIndex } = this.#deps.core.status();
+    const now = this.#deps.clock.monotonicMillis();
+    if (this.#firstRefusal?.configurationIndex !== configurationIndex) {
+      this.#firstRefusal = { configurationIndex, at: now };
+    }
+    return now - this.#firstRefusal.at < recordsMillis;
   }
 
   /** Why a server that supports versions up to `newest` cannot join; null: it can. */
@@ -90,19 +106,23 @@ export class VersionGate {
     return { version: this.#deps.machine.version, waitsFor: whyNotNewer(this.#outlook()) };
   }
 
-  /** Which state machine versions the members support, according to their gossip records. */
   #outlook(): VersionOutlook {
-    const { core, machine, gossip } = this.#deps;
-    const members = core.status().configuration.members.map(({ name, peerId }) => {
+    return versionOutlook(this.#deps.machine.version, this.#witnesses());
+  }
+
+  /** Which state machine versions the members support, according to their gossip records. */
+  #witnesses(): readonly VersionWitness[] {
+    const { core, gossip } = this.#deps;
+    return core.status().configuration.members.map(({ name, peerId }) => {
       return { name, newest: gossip.record(peerId)?.machineVersion ?? null };
     });
-    return versionOutlook(machine.version, members);
   }
 
   /** Called when this server becomes the leader, before it proposes any other command. Activates
    * the version that needs no report of another member, so a new cluster begins with it. */
   elected(): void {
-    const { core, machine } = this.#deps;
+    const { core, machine, authUpgrade } = this.#deps;
+    if (authUpgrade.delaysRaise) return;
     const { newest, common } = this.#versions;
     const version = core.status().configuration.members.length === 1 ? newest : common;
     if (machine.version < version && this.#raising === 0) this.#raise(version);
@@ -111,12 +131,12 @@ export class VersionGate {
   /** On the leader, activates a newer state machine version if all members support it. Called once
    * per Raft tick. */
   ticked(): void {
-    const { clock, log, core, machine, isChanging } = this.#deps;
+    const { clock, log, core, machine, authUpgrade, isChanging } = this.#deps;
     if (machine.version >= this.#versions.newest || this.#raising > 0) return;
     const now = clock.monotonicMillis();
     if (now < this.#checkAt) return;
     const { role, committedInTerm } = core.status();
-    if (role !== 'leader' || !committedInTerm || isChanging()) return;
+    if (role !== 'leader' || !committedInTerm || isChanging() || authUpgrade.delaysRaise) return;
     this.#checkAt = now + checkMillis;
     const { newest, common } = this.#versions;
     const version = Math.min(this.#outlook().raiseTo ?? common, newest);

@@ -11,6 +11,7 @@
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
 import { mebibyte } from '../../base/text/units.ts';
+import { type AuthChange, root } from '../../state/commands/auth-commands.ts';
 import { encodeCommand } from '../../state/commands/command-codec.ts';
 import type { Command } from '../../state/commands/commands.ts';
 import { weightOf } from '../../state/formats.ts';
@@ -139,6 +140,9 @@ export class StateQuota {
   admit(command: Command): Admission {
     if (this.#bounds === null) return admitted;
     if (command.op === 'shared') return this.#admitAll(command.writes);
+    // Authentication needs the user root. If a full state refused it after an upgrade
+    // (consensus/auth-upgrade.ts), no user could log in to delete data.
+    if (command.op === 'changeAuth' && isAboutRoot(command.change)) return admitted;
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
     if (command.op === 'consume' && this.isFull) {
       // A `consume` command must not be rejected, because it may empty a queue. Only the state
@@ -314,4 +318,8 @@ export function defaultQuota(diskBytes: number): number {
 /** The largest `state-bytes-max` that takes effect on a disk of this size, bytes. */
 export function largestQuota(diskBytes: number): number {
   return Math.floor(diskBytes * diskShareMax);
+}
+
+function isAboutRoot(change: AuthChange): boolean {
+  return 'user' in change && change.user === root;
 }

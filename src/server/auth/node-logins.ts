@@ -25,13 +25,18 @@ export function nodeLogins(
   return {
     tokenTtlMillis: tokenTtl,
     cleartextPasswords,
-    newKey: () => randomBytes(tokenKeyBytes),
+    newKey: newTokenKey,
     sign: (claims, key) => signed(encoded(claims), key),
     read,
     hash: (password, answer) => passwords.hash(password, bcryptCost, answer),
     verify: (attempt, hash, answer) => passwords.verify(attempt, hash, answer),
     count: (attempt, isRight) => passwords.count(attempt, isRight),
   };
+}
+
+/** Makes a random key for signing tokens. */
+export function newTokenKey(): Uint8Array {
+  return randomBytes(tokenKeyBytes);
 }
 
 function encoded(value: object): string {

@@ -96,7 +96,7 @@ const uncheckedMillisMax = 10_000;
 export function warnOfUsers(replica: ReplicaApi, clock: Clock, log: Log): void {
   const check = (): void => {
     const { tokenKey, users } = replica.auth?.state ?? {};
-    if (tokenKey !== null || !users?.size) return;
+    if (tokenKey !== null || !users?.size || replica.isAuthDue) return;
     log.warn({}, 'authentication is off, so the users limit nobody: run "quorate auth enable"');
   };
   let timer = clock.after(uncheckedMillisMax, check);

@@ -42,7 +42,7 @@ export function versionOutlook(active: number, members: readonly VersionWitness[
 
 /** One line for operators that names the members for which the next state machine version waits;
  * null: it waits for none. */
-export function whyNotNewer({ next, lagging }: VersionOutlook): string | null {
+export function whyNotNewer({ next, lagging }: Omit<VersionOutlook, 'raiseTo'>): string | null {
   if (next === null || lagging.length === 0) return null;
   const who = lagging.map(({ name, newest }) => {
     return newest === null ? `${name} (no information)` : `${name} (has ${newest})`;

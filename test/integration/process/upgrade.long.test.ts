@@ -199,7 +199,7 @@ test('embedded programs of both versions get the messages of each other', async 
   }
 });
 
-test('an older server cannot join a cluster that uses a newer state machine', async () => {
+test('an older server joins a new cluster only if it has its state machine', async () => {
   const servers = new Servers(flags);
   try {
     const young = await servers.add('young');
@@ -208,16 +208,19 @@ test('an older server cannot join a cluster that uses a newer state machine', as
     await eventually('the newest version', isRaised);
     const joiner = await servers.place('joiner');
     await servers.start(joiner, { program });
+    const hasIt = machineVersions.common === machineVersions.newest;
     const advice = /of the state machine, but this server has only \d+: upgrade it/;
-    await eventually('the refusal', () => advice.test(JSON.stringify(joiner.lines)));
-    assert.is((await statusAt(young.address)).members.length, 1);
+    if (hasIt) await joiner.says('ready to serve client requests');
+    else await eventually('the refusal', () => advice.test(JSON.stringify(joiner.lines)));
+    assert.is((await statusAt(young.address)).members.length, hasIt ? 2 : 1);
   } finally {
     await servers.stopAll();
   }
 });
 
-test('version 1 of the state machine works under an older leader, and ends with it', async () => {
-  const servers = new Servers(flags);
+test('version 2 of the state machine works under an older leader, and ends with it', async () => {
+  const secret = newSecretText();
+  const servers = new Servers(flags, secret);
   try {
     // The older leader waits for the third member, which stays down.
     unpack('9', 'three', servers.directory);
@@ -227,31 +230,34 @@ test('version 1 of the state machine works under an older leader, and ends with 
     const load = new Load(client);
     await load.goesOn();
     await runJob(client, 'jobs');
-    assert.is((await client.status()).machine?.version, 1);
+    assert.is((await client.status()).machine?.version, 2);
+    // The sample has users, who must not wait for a newer leader to be limited.
+    await young.says('ready to serve client requests');
+    assert.ok((await client.auth({ timeoutMillis: 30_000, signal: undefined })).isEnabled);
     await client.transferLeader(young.name);
     await load.goesOn();
     const count = await load.end();
     for (const { address } of servers.all) {
-      assert.is((await recordsAt(address)).length, count);
-      assert.is((await statusAt(address)).machine?.version, 2);
+      assert.is((await recordsAt(address, secret)).length, count);
+      assert.is((await statusAt(address, secret)).machine?.version, 3);
     }
   } finally {
     await servers.stopAll();
   }
 });
 
-test('a server of 0.1.0 is refused whoever dials, and both servers say what to do', async () => {
+test('a server of 0.2.0 is refused whoever dials, and both servers say what to do', async () => {
   const servers = new Servers();
   try {
-    // The older version has the protocol of 0.1.0, so a copy with that number stands in for it.
+    // The older version has the protocol of 0.2.0, so a copy with that number stands in for it.
     const copy = join(servers.directory, 'program');
     fs.cpSync(older, copy, { recursive: true });
     const { version } = JSON.parse(fs.readFileSync(join(copy, 'package.json'), 'utf8'));
     for (const file of fs.globSync(join(copy, 'dist/program/main*.js'))) {
-      fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replaceAll(`"${version}"`, '"0.1.0"'));
+      fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replaceAll(`"${version}"`, '"0.2.0"'));
     }
     const tooOld = { program: join(copy, 'bin/quorate.js') };
-    const where = ({ reason }: LogLine) => /version 0.1.0. is too old.*stop all/.test(`${reason}`);
+    const where = ({ reason }: LogLine) => /version 0.2.0. is too old.*stop all/.test(`${reason}`);
     for (const oldDials of [true, false]) {
       const [old, young] = [
         await servers.place(`o${oldDials}`),

@@ -149,6 +149,7 @@ export class SimHost {
         identity: run,
         bootstrap: world.bootstrapHabits(this.isExpectForgotten ? null : this.expect),
         versions: world.versionsOf(this.knows),
+        hasSecret: world.release.hasSecret,
         isOld: world.swarm.faults.has(upgradesClass) && this.knows === olderVersion,
         swarm: world.swarm,
         place: this.place,

@@ -103,6 +103,8 @@ export interface ServerPlan {
   readonly bootstrap: BootstrapHabits | null;
   /** The machine versions that its program supports. */
   readonly versions: MachineVersions;
+  /** As in `Release`. @default false */
+  readonly hasSecret?: boolean;
   /** Whether it runs the older program, before the upgrade. */
   readonly isOld: boolean;
   readonly swarm: Swarm;
@@ -315,6 +317,7 @@ export class SimServer {
           secrets.useTaken();
           process.after(0, () => this.#deps.events.startsOver?.(heard));
         },
+        ...(this.#plan.hasSecret && { newTokenKey: () => Uint8Array.of(rng.below(256)) }),
         gaveUp: (addresses) => this.#gaveUp(node, addresses),
         otherMembers: (members) => this.#deps.events.otherMembers?.(members),
         create: () => {

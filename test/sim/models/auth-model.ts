@@ -1,5 +1,5 @@
 /**
- * A model of users and roles, for the changes that etcd-user-work.ts and guest-work.ts make. The
+ * A model of users and roles, for the changes that the workloads and scenarios make. The
  * user `guest` has access to its key, its stream or its znode while authentication is off, or while
  * it has its role and that role has that permission. The model keeps every period of access, so any
  * answer can be checked.
@@ -56,6 +56,11 @@ export class AuthModel {
         return this.#add(`role ${change.role}`, 'roleExists');
       case 'enable':
         return this.#add('on', null);
+      case 'disable':
+        this.facts.delete('on');
+        return null;
+      case 'setPassword':
+        return this.facts.has(`user ${change.user}`) ? null : 'userNotFound';
       case 'grantRole':
         return this.#add(`${change.user} has ${change.role}`, null);
       case 'revokeRole':

@@ -7,6 +7,7 @@ import type { MemberStatus } from '../../../src/proto/client/client-messages.ts'
 import type { OperatorRequest } from '../../../src/proto/client/operator-methods.ts';
 import type { Outcome, ReplicaApi } from '../../../src/replica/api.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../src/state/commands/commands.ts';
 import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
 import { range } from '../../support/state/key-ops.ts';
 import { watch } from '../checkers/hooks.ts';
@@ -91,8 +92,12 @@ export class CalmCluster {
   /** Puts 256 bytes through a server. @returns the time until its answer, milliseconds. */
   write(host: SimHost): number {
     const key = Uint8Array.of(97);
-    const put = encodeCommand({ op: 'put', tag: null, key, value, lease: 0, prevKv: false });
-    return this.#call(host, (replica, answer) => replica.execute(put, answer));
+    return this.execute(host, { op: 'put', tag: null, key, value, lease: 0, prevKv: false });
+  }
+
+  /** The same for any command. */
+  execute(host: SimHost, command: Command): number {
+    return this.#call(host, (replica, answer) => replica.execute(encodeCommand(command), answer));
   }
 
   /** The same for a linearizable read. */

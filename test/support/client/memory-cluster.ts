@@ -377,6 +377,7 @@ export class MemoryCluster implements ClientDialer {
       isBehindJoin: false,
       isApplying: false,
       isAuthPending: () => false,
+      isAuthDue: false,
       details: () => ({
         keys: machine.keyCount,
         streams: machine.streams.size,

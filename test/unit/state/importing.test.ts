@@ -81,4 +81,8 @@ test('changes that no store can have are rejected', () => {
   assert.throws(() => imported([[2, 'a', 3, 1]]), /a key of no revision/);
 });
 
+test('imported users do not pass for those of 0.2.0, for whom authentication is turned on', () => {
+  assert.ok(imported([]).version >= 3);
+});
+
 test.run();

@@ -12,6 +12,7 @@ import { FakeClock } from '../../../support/fake-clock.ts';
 /** A follower whose leader answers every command at once, with entries 11, 12 and so on. */
 class Follower {
   hasLeader = false;
+  isAuthDue = false;
   appliedIndex = 10;
   barriers = 0;
   #lastIndex = 10;
@@ -48,6 +49,19 @@ test('a started server catches up without a client, and then needs no leader', (
   const { barriers } = follower;
   clock.pass(1000);
   assert.equal([local.isCurrent, follower.barriers], [true, barriers]);
+});
+
+test('a server has not caught up while authentication is still to be turned on', () => {
+  const { clock, follower, local } = started();
+  follower.hasLeader = true;
+  follower.isAuthDue = true;
+  clock.pass(1000);
+  const codes: unknown[] = [];
+  local.catchUp((error) => codes.push(error?.code));
+  assert.equal([local.hasCaughtUp, codes], [false, ['NO_LEADER']]);
+  follower.isAuthDue = false;
+  clock.pass(1000);
+  assert.ok(local.hasCaughtUp);
 });
 
 test('a stopped server no longer tries to catch up', () => {

@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
 import { ServerSession } from '../../../../src/api/common/server-session.ts';
-import type { ErrorCode } from '../../../../src/base/errors.ts';
+import type { ErrorCode, ErrorInfo } from '../../../../src/base/errors.ts';
 import { Rng } from '../../../../src/base/rng.ts';
 import type { CommandOutcome, Outcome } from '../../../../src/replica/api.ts';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
@@ -49,6 +49,8 @@ class World {
   mostUnderWay = 0;
   /** While it is true, the replica rejects each command within the call, as a full leader does. */
   isFull = false;
+  /** While it is set, the gate of versions rejects each append with it. */
+  gated: ErrorInfo | null = null;
   /** What the replica was given, and a copy. A log keeps these bytes. */
   readonly #commands: (readonly [Uint8Array, Buffer])[] = [];
   readonly #underWay: (() => void)[] = [];
@@ -103,6 +105,9 @@ class World {
   }
 
   #execute(bytes: Uint8Array, answer: (outcome: CommandOutcome) => void): void {
+    if (this.gated !== null && decodeCommand(bytes).op === 'append') {
+      return answer({ ok: false, error: this.gated });
+    }
     const fail = (code: ErrorCode): void => answer({ ok: false, error: { code, message: code } });
     const apply = (): void => {
       const value = this.#apply(bytes);
@@ -220,6 +225,25 @@ test('a stop answers all writes', () => {
   world.write();
   world.run(0);
   assert.equal(codesOf(world), ['TIMEOUT', 'STOPPING']);
+});
+
+test('writes wait for a version of the state machine, unless that may take long', () => {
+  const rows: readonly (readonly [ErrorInfo, unknown])[] = [
+    [{ code: 'CHANGE_IN_PROGRESS', message: '', retryAfterMillis: 200 }, 'done'],
+    [{ code: 'CHANGE_IN_PROGRESS', message: '' }, 'CHANGE_IN_PROGRESS'],
+    [{ code: 'UPGRADE_PENDING', message: '' }, 'UPGRADE_PENDING'],
+  ];
+  for (const [error, end] of rows) {
+    const world = new World(1, [], 0);
+    world.gated = error;
+    for (let count = 0; count < 3; count++) world.write();
+    for (let step = 0; step < 100; step++) world.step(10);
+    world.gated = null;
+    world.run(3);
+    world.check(error.code);
+    const ends = world.outcomes.map((outcome) => (outcome?.ok ? 'done' : outcome?.error.code));
+    assert.equal(ends, [end, end, end]);
+  }
 });
 
 test.run();

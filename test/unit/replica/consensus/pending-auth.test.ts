@@ -14,16 +14,19 @@ import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 
 const enable = { kind: 'enable', tokenKey: Uint8Array.of(1) } as const;
 const deleteUser = { kind: 'deleteUser', user: 'ann' } as const;
+const addUser = { kind: 'addUser', user: 'ann', hash: null } as const;
 const lastIndex = 6;
 
 interface Start {
   readonly changes?: Readonly<Record<number, AuthChange>>;
   readonly isOn?: boolean;
+  /** Whether the data may be of 0.2.0, in a cluster with a secret. */
+  readonly mayBeOld?: boolean;
   readonly joinIndex?: number;
 }
 
 /** A machine at entry 1. Entries 5 and 6 are in memory, and the disk gives one at a time. */
-function start({ changes = {}, isOn = false, joinIndex = 0 }: Start) {
+function start({ changes = {}, isOn = false, mayBeOld = false, joinIndex = 0 }: Start) {
   const entryAt = (index: number): Entry => {
     const change = changes[index];
     const data = encodeCommand(
@@ -36,6 +39,7 @@ function start({ changes = {}, isOn = false, joinIndex = 0 }: Start) {
   const machine = { appliedIndex: 1, auth: { state: { tokenKey: isOn ? enable.tokenKey : null } } };
   const pending = new PendingAuth(joinIndex, {
     machine: machine as PendingAuthDeps['machine'],
+    authUpgrade: { isPossible: mayBeOld, isDue: false },
     store: { read: (first, _last, _bytes, done) => reads.push(() => done(null, [entryAt(first)])) },
     recovered: { lastIndex, tail: [5, 6].map(entryAt) },
   });
@@ -51,6 +55,8 @@ test('permissions are pending until the last change that matters is applied', ()
     [{ changes: { 3: deleteUser } }, 1],
     [{ changes: { 2: deleteUser, 4: deleteUser }, isOn: true }, 4],
     [{ changes: { 3: deleteUser, 5: deleteUser }, isOn: true }, 5],
+    [{ changes: { 3: addUser } }, 1],
+    [{ changes: { 3: addUser }, mayBeOld: true }, 3],
     [{ joinIndex: lastIndex }, 1],
     [{ joinIndex: 9 }, 9],
   ];

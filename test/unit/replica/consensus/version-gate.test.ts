@@ -44,14 +44,16 @@ class Stage {
   role: CoreStatus['role'] = 'leader';
   committedInTerm = true;
   isChanging = false;
+  configurationIndex = 1;
+  readonly authUpgrade = { delaysRaise: false };
   readonly gate: VersionGate;
 
   constructor(known: readonly (number | null)[], own = versions) {
     this.known = [...known];
     const configuration = configurationOf(known.map((_, at) => at + 1));
     const status = () => {
-      const { role, committedInTerm } = this;
-      return { role, committedInTerm, configuration } as CoreStatus;
+      const { role, committedInTerm, configurationIndex } = this;
+      return { role, committedInTerm, configuration, configurationIndex } as CoreStatus;
     };
     const record = (peer: string): MemberRecord | null => {
       const machineVersion = this.known[Number(peer.slice(1)) - 1] ?? null;
@@ -63,6 +65,7 @@ class Stage {
       core: { status },
       machine: this.machine,
       gossip: { record },
+      authUpgrade: this.authUpgrade,
       isChanging: () => this.isChanging,
       execute: (command, answer) => {
         this.commands.push(command);
@@ -116,12 +119,49 @@ test('once the last member knows it, a newer version becomes active by one entry
   assert.equal(stage.gate.status(), { version: 2, waitsFor: null });
 });
 
-test('after a start, clients wait for records, but not for a dead member', () => {
-  const stage = new Stage([2, 2, null]);
-  assert.is(stage.gate.error(put)?.code, 'CHANGE_IN_PROGRESS');
-  stage.pass(5000);
-  assert.is(stage.gate.error(put)?.code, 'UPGRADE_PENDING');
-  assert.is(new Stage([2, null, 1]).gate.error(put)?.code, 'UPGRADE_PENDING');
+test('a command is refused for good only if a member has reported a version too old for it', () => {
+  const rows: [known: (number | null)[], code: string][] = [
+    [[null, null, null], 'CHANGE_IN_PROGRESS'],
+    [[2, 2, null], 'CHANGE_IN_PROGRESS'],
+    [[2, 2, 2], 'CHANGE_IN_PROGRESS'],
+    [[2, 3, 2], 'CHANGE_IN_PROGRESS'],
+    [[2, null, 1], 'UPGRADE_PENDING'],
+  ];
+  for (const [known, code] of rows) {
+    const stage = new Stage(known);
+    stage.role = 'follower';
+    for (const millis of [0, 60_000]) {
+      stage.pass(millis);
+      assert.is(stage.gate.error(put)?.code, code, `${known} after ${millis} ms`);
+    }
+  }
+});
+
+test('the wait counts as short unless a member stays silent', () => {
+  const isShort = ({ gate }: Stage) => gate.error(put)?.retryAfterMillis !== undefined;
+  const [stage, common] = [1, 2].map(
+    (version) => new Stage([2, 2, null], { ...versions, common: version }),
+  ) as [Stage, Stage];
+  for (const each of [stage, common]) {
+    each.pass(60_000);
+    assert.ok(isShort(each));
+    each.pass(5000);
+  }
+  assert.equal([isShort(stage), isShort(common)], [false, true]);
+  assert.match(stage.gate.error(put)?.message ?? '', 'waits for n3 (no information)');
+  stage.configurationIndex += 1;
+  assert.ok(isShort(stage), 'a new member has had no time to report');
+});
+
+test('no version is raised before authentication is on for older data', () => {
+  const stage = new Stage([2]);
+  stage.authUpgrade.delaysRaise = true;
+  stage.gate.elected();
+  stage.pass(1000);
+  assert.is(stage.commands.length, 0);
+  stage.authUpgrade.delaysRaise = false;
+  stage.pass(50);
+  assert.is(stage.commands.length, 1);
 });
 
 test('a new leader activates at once what needs no report of another member', () => {

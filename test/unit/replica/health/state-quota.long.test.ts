@@ -102,6 +102,12 @@ test('it is told from four fifths on; at the bound only what frees passes', () =
   assert.is(stage.validate(put), 'STATE_FULL');
   assert.match(quota.line ?? '', /writes that add data are rejected/);
   assert.is(stage.validate(deletion), null);
+  const change = { kind: 'addUser', user: 'root', hash: '' } as const;
+  assert.is(
+    stage.validate({ op: 'changeAuth', tag: null, change }),
+    null,
+    'authentication can be turned on',
+  );
   assert.is(stage.validate({ op: 'renewLeases', leases: [1] }), null, 'who holds a lock keeps it');
   const [state] = quota.usages();
   assert.equal([state?.name, state?.limit, state?.overflows], ['state', mebibyte, 1]);
