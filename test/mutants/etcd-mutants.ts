@@ -30,6 +30,14 @@ export const etcdMutants: readonly Mutant[] = [
     why: 'a timeout is reported as a rejection, so a client repeats an applied write',
   },
   {
+    name: 'etcd-term-lost-with-the-leader',
+    file: 'src/api/etcd/etcd-context.ts',
+    from: 'raft_term: term }',
+    to: 'raft_term: this.replica.leaderless() === null ? term : 0 }',
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
+    why: 'the term in responses goes back without a leader, and Patroni drops the server',
+  },
+  {
     name: 'etcd-read-before-catching-up',
     file: 'src/api/common/local-state.ts',
     from: '#hasCaughtUp = false',

@@ -305,6 +305,14 @@ export const requestMutants: readonly Mutant[] = [
     why: 'a write is applied although its caller was told that the store is full',
   },
   {
+    name: 'neighbours-of-a-large-record-fail',
+    file: 'src/client/connection/backlog.ts',
+    from: 'if ((records[at] as Uint8Array).length <= expected) continue;',
+    to: '',
+    killer: { file: 'unit/client/connection/backlog.test.ts', test: 'too large fails alone' },
+    why: 'a caller gets the error of another, and drops a valid record',
+  },
+  {
     name: 'record-of-the-caller',
     file: 'src/client/calls/stream-calls.ts',
     from: 'record: record === data ? copied(record) : record',
