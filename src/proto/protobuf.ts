@@ -5,6 +5,7 @@
  */
 
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
+import { ByteParts, type Payload, partsOf } from '../base/encoding/byte-parts.ts';
 import { joinBytes } from '../base/encoding/join-bytes.ts';
 import { decodeUtf8 } from '../base/text/utf8.ts';
 
@@ -78,10 +79,11 @@ export function encodedPartsOf(message: object): readonly Uint8Array[] | undefin
   return (message as { readonly [encodedFields]?: readonly Uint8Array[] })[encodedFields];
 }
 
-/** Encodes the field with this number, whose value is an encoded message. */
-export function embedded(field: number, message: Uint8Array): readonly Uint8Array[] {
+/** Encodes the field with this number, whose value is an encoded message or other bytes. The value is
+ * not copied. */
+export function embedded(field: number, message: Payload): ByteParts {
   const head = new BinaryWriter().tag(field, WireType.LengthDelimited).uint32(message.length);
-  return [head.finish(), message];
+  return new ByteParts([head.finish(), ...partsOf(message)]);
 }
 
 let sharedWriter: WeakRef<Writer> | null = null;

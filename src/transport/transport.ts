@@ -4,6 +4,7 @@
  * tests and a simulator have their own. Addresses are `host:port` (IPv6 in brackets).
  */
 
+import type { Payload } from '../base/encoding/byte-parts.ts';
 import { QuorateError } from '../base/errors.ts';
 import type { Handshake } from './messages/handshake.ts';
 
@@ -96,7 +97,7 @@ export interface ClientStream {
    * frame. */
   readonly receivedBytes: number;
   /** Queues frames. False: the queue is full and has taken nothing; wait for `onDrain`. */
-  send(frames: readonly Uint8Array[]): boolean;
+  send(frames: readonly Payload[]): boolean;
   onFrames(handler: (frames: readonly Uint8Array[]) => void): void;
   onDrain(handler: () => void): void;
   /** Sets the handler that is called once when the stream has closed. `reason` is one line of
@@ -153,7 +154,7 @@ export interface Transport {
    * Queues frames for a peer. All frames of one turn of the event loop are sent in one write.
    * False: there is no link, or the channel's full queue rejected them.
    */
-  send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean;
+  send(peer: PeerId, channel: Channel, frames: readonly Payload[]): boolean;
   /** Broadcasts to all servers with this cluster name, at most 32 KiB. Best effort: a message may
    * be lost, duplicated or delayed. */
   publish(bytes: Uint8Array): void;

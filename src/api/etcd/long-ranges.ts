@@ -132,7 +132,7 @@ export class LongRanges {
       this.#limitTime(range, readMillis.base);
       const fields = page.rest === null ? { ...summary, more: page.more } : {};
       const response = encode(RangeResponse, { ...fields, ...keysResponse(page) });
-      call.send(withEncoded({}, embedded(rangeResponseField, response)));
+      call.send(withEncoded({}, embedded(rangeResponseField, response).parts));
     });
   }
 

@@ -15,6 +15,10 @@ const two32 = 0x1_0000_0000;
  * busy turn of the event loop need only one allocation. */
 const slabBytesDefault = 64 * 1024;
 
+/** The room that a larger slab has for the fields after a long value, bytes. Without it, these would
+ * have the value copied again. */
+const tailBytes = 256;
+
 /** Encodes messages into shared buffers (slabs), and allocates a new slab when one is full. */
 export class ByteWriter {
   readonly #slabBytes: number;
@@ -161,7 +165,7 @@ export class ByteWriter {
     const unfinished = this.length;
     // The buffer doubles. Otherwise a message that grows byte by byte would be copied again and
     // again, in quadratic time.
-    const space = Math.max(this.#slabBytes, 2 * unfinished + count);
+    const space = Math.max(this.#slabBytes, 2 * unfinished + count + tailBytes);
     const next = new Uint8Array(space);
     next.set(this.#bytes.subarray(this.#start, this.#at));
     this.#bytes = next;

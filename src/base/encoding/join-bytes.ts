@@ -3,7 +3,7 @@
  */
 
 /** Bytes of all parts together. */
-export function lengthOf(parts: readonly ArrayLike<unknown>[]): number {
+export function lengthOf(parts: readonly { readonly length: number }[]): number {
   let sum = 0;
   for (const { length } of parts) sum += length;
   return sum;

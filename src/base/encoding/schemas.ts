@@ -37,7 +37,11 @@ export function parseJson<T>(schema: Schema<T>, json: Uint8Array | string, name:
 
 /** Returns `bytes` unchanged.
  * @throws WireError if they are longer than `bytesMax` */
-export function withinSize(bytes: Uint8Array, bytesMax: number, name: string): Uint8Array {
+export function withinSize<Bytes extends { readonly length: number }>(
+  bytes: Bytes,
+  bytesMax: number,
+  name: string,
+): Bytes {
   checkLength(bytes.length, bytesMax, name);
   return bytes;
 }

@@ -6,14 +6,18 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
+import { ByteParts, isLong, type Payload } from '../../base/encoding/byte-parts.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import { encode, type Writable } from '../../proto/protobuf.ts';
+import { embedded, encode, type Writable } from '../../proto/protobuf.ts';
 import type { ClientStream } from '../../transport/transport.ts';
 import { Progress, type ReplyKind } from './progress.ts';
 
 /** A message takes no further call when it has this many bytes, or this many calls. */
 const messageLimits = { bytes: 1024 * 1024, calls: 4096 };
+
+/** The numbers of the fields `BatchRequest.calls` and `BatchCall.request` in quorate.proto. */
+const fields = { calls: 1, request: 3 };
 
 /** The result of one call, as the server sent it. `BatchResult` in quorate.proto has the fields. */
 export interface Reply extends Pick<v1.BatchResult, 'response' | 'isApplied' | 'isSkipped'> {
@@ -58,7 +62,7 @@ export class Connection implements Dialled {
   /** Calls that are not encoded yet, and encoded messages that are not sent yet. */
   #calls: Writable<v1.BatchCall>[] = [];
   #callsBytes = 0;
-  #out: Uint8Array[] = [];
+  #out: Payload[] = [];
   #willFlush = false;
   #isBlocked = false;
   #isEnded = false;
@@ -89,9 +93,7 @@ export class Connection implements Dialled {
   /** Queues a request. All requests of one turn of the event loop are sent together. */
   post(call: Writable<v1.BatchCall>): void {
     if (this.#isEnded) return;
-    this.#callsBytes += call.request?.length ?? 0;
-    const isFull = this.#calls.push(call) >= messageLimits.calls;
-    if (isFull || this.#callsBytes >= messageLimits.bytes) this.#endMessage();
+    this.#add(call);
     if (this.#willFlush) return;
     this.#willFlush = true;
     this.#clock.afterTurn(() => {
@@ -139,10 +141,30 @@ export class Connection implements Dialled {
     this.#stream.close();
   }
 
+  #add(call: Writable<v1.BatchCall>): void {
+    const { request } = call;
+    if (request !== undefined && isLong(request)) {
+      this.#endMessage();
+      this.#out.push(messageOfLong(call, request));
+      return;
+    }
+    this.#callsBytes += request?.length ?? 0;
+    const isFull = this.#calls.push(call) >= messageLimits.calls;
+    if (isFull || this.#callsBytes >= messageLimits.bytes) this.#endMessage();
+  }
+
   #endMessage(): void {
     if (this.#calls.length === 0) return;
     this.#out.push(encode(v1.BatchRequest, { calls: this.#calls }));
     this.#calls = [];
     this.#callsBytes = 0;
   }
+}
+
+/** A message with one call, whose long request is not copied. The server need not copy it either,
+ * because the request fills its message. */
+function messageOfLong(call: Writable<v1.BatchCall>, request: Uint8Array): ByteParts {
+  const others = encode(v1.BatchCall, { ...call, request: undefined });
+  const { parts } = embedded(fields.request, request);
+  return embedded(fields.calls, new ByteParts([others, ...parts]));
 }

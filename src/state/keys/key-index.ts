@@ -10,6 +10,7 @@
  * by a tombstone.
  */
 
+import { isLong } from '../../base/encoding/byte-parts.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import type { RowSpan, ValueUse } from '../../base/store.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
@@ -156,12 +157,14 @@ export class KeyIndex {
   /**
    * Makes a version the newest of its key.
    * @param previous what `find` returns for the key
-   * @returns the version with a copy of its short value, so that `value` may change afterwards
+   * @param value must never change if it is long (`isLong`). Any other value is copied
+   * @returns the version with a copy of its short value
    */
   write(now: KeyVersion, value: Uint8Array, previous: StoredVersion | null): KeyVersion {
     const { key, position } = now;
     const writer = this.#writer;
-    if (now.inline === null) {
+    if (isLong(value)) this.#rows.putLong(table.values + numberKey(position), value);
+    else if (now.inline === null) {
       writer.raw(value);
       this.#rows.put(table.values + numberKey(position), writer.finish());
     }

@@ -10,6 +10,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { isLong } from '../../base/encoding/byte-parts.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { LeaseId } from '../../base/lease-id.ts';
 import { keyHistorySetting } from '../../base/limits.ts';
@@ -486,7 +487,9 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     }
     const old = this.#find(key)?.version ?? null;
     const isComplete = follows(numbers, this.get(key));
-    this.#write(key, numbers, numbers.version > 0 ? value : noBytes);
+    // A long value would be kept, but this one is from no log entry, and may change.
+    const own = isLong(value) ? new Uint8Array(value) : value;
+    this.#write(key, numbers, numbers.version > 0 ? own : noBytes);
     if (isComplete) return 0;
     // A watch can begin at a revision only if no version is missing between the changes of that
     // revision. If the gap is inside this revision, the history must begin with the next revision.

@@ -9,6 +9,7 @@
 
 import sortedBTree from 'sorted-btree';
 import { assert } from '../../base/assert.ts';
+import { trimBuffer } from '../../base/encoding/join-bytes.ts';
 import type {
   ReadableStore,
   RowChanges,
@@ -97,6 +98,14 @@ export class Rows implements RowReader {
    * view of a much larger buffer. */
   put(key: string, value: Uint8Array): void {
     this.#change(key, value);
+  }
+
+  /** Like `put`, for a long value that may be a view of its log entry. The value is copied only if it
+   * fills less than half of its buffer. The row keeps the whole buffer in memory, so that counts. */
+  putLong(key: string, value: Uint8Array): void {
+    const kept = trimBuffer(value);
+    this.#change(key, kept);
+    this.#overlayBytes += kept.buffer.byteLength - kept.length;
   }
 
   /** Deletes a row, if it exists. */

@@ -12,8 +12,9 @@
  * u32.
  */
 
+import { copiedLengthOf, PartsWriter, partsOf } from '../../base/encoding/byte-parts.ts';
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
-import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { encode, type Format, record, u32, u64, type ValueOf } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import { frameBytesMax } from '../../base/limits.ts';
@@ -203,6 +204,8 @@ interface OpenBatch {
   cleanStop?: boolean;
   readonly entries: Entry[];
   entriesBytes: number;
+  /** The part of `entriesBytes` that is copied. A long entry is written from where it is. */
+  copiedBytes: number;
 }
 
 /**
@@ -228,7 +231,7 @@ export class WriteBuilder {
     sequence: 0,
     previousEnd: 0,
   };
-  readonly #writer = new ByteWriter(slabBytes, firstSlabBytes);
+  readonly #writer = new PartsWriter(slabBytes, firstSlabBytes);
   #open: OpenBatch | null = null;
 
   constructor(owner: LogOwner, checksum: Checksum) {
@@ -280,6 +283,7 @@ export class WriteBuilder {
     const batch = this.#batch();
     batch.entries.push(entry);
     batch.entriesBytes += count;
+    batch.copiedBytes += copiedLengthOf(entry.encoded as Uint8Array);
   }
 
   /** Adds an empty batch, which proves that earlier writes are on disk, or the mark of a clean
@@ -294,13 +298,13 @@ export class WriteBuilder {
     if (batch === null) return;
     this.#open = null;
     const writer = this.#writer;
-    writer.ensure(batchOverheadBytes + batch.entriesBytes);
+    writer.ensure(batchOverheadBytes + batch.copiedBytes);
     // The header has the checksum of the rest, so it is filled in last.
     writer.raw(zeros.subarray(0, batchHeaderBytes));
     writePayload(writer, batch);
-    const { length } = writer;
+    const length = writer.totalLength;
     writer.raw(zeros.subarray(0, toSectors(length) - length));
-    const bytes = writer.finish();
+    const parts = partsOf(writer.take());
     const { segmentId, durableEnd } = this.#position;
     const { truncateFrom = null, entries } = batch;
     const offset = this.#position.offset + this.bytes;
@@ -314,16 +318,29 @@ export class WriteBuilder {
       firstIndex,
       lastIndex,
       lastTerm: entries.at(-1)?.term ?? 0,
-      payloadCrc: this.#checksum(bytes.subarray(batchHeaderBytes, length), segmentSeed(segmentId)),
+      payloadCrc: this.#payloadCrc(parts, length),
     };
-    writeBatchHeader(bytes, 0, header, this.#checksum);
-    this.parts.push(bytes);
-    this.bytes += bytes.length;
+    writeBatchHeader(parts[0] as Uint8Array, 0, header, this.#checksum);
+    this.parts.push(...parts);
+    this.bytes += toSectors(length);
     this.written.push({ truncateFrom, firstIndex, lastIndex, offset, length });
   }
 
+  /** The checksum of a batch between its header and its padding.
+   * @param length of the header and the payload */
+  #payloadCrc(parts: readonly Uint8Array[], length: number): number {
+    let crc = segmentSeed(this.#position.segmentId);
+    let at = 0;
+    for (const part of parts) {
+      if (at >= length) break;
+      crc = this.#checksum(part.subarray(at === 0 ? batchHeaderBytes : 0, length - at), crc);
+      at += part.length;
+    }
+    return crc;
+  }
+
   #batch(): OpenBatch {
-    this.#open ??= { entries: [], entriesBytes: 0 };
+    this.#open ??= { entries: [], entriesBytes: 0, copiedBytes: 0 };
     return this.#open;
   }
 }

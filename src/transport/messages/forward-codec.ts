@@ -3,6 +3,7 @@
  * u8 · ref u64 · body.
  */
 
+import type { Payload } from '../../base/encoding/byte-parts.ts';
 import { type Format, record, rest, type UnionOf, u64, union } from '../../base/encoding/format.ts';
 import { error } from '../../base/encoding/rejection-format.ts';
 import { withinSize } from '../../base/encoding/schemas.ts';
@@ -32,7 +33,7 @@ const message = union<ForwardMessage, 'type'>('type', messages, 'a forward messa
 const codec = frameCodec(message, 'a forward message', frameBytesMax);
 
 /** Writes a message of the channel `forward`. @throws WireError when a field is over its limit. */
-export const encodeForward: (message: ForwardMessage) => Uint8Array = codec.encode;
+export const encodeForward: (message: ForwardMessage) => Payload = codec.payloadOf;
 
 /** Reads a message of the channel `forward`. A command in it is a view of the input, not a copy.
  * @throws WireError if the message is malformed */

@@ -1,10 +1,11 @@
 /**
  * Encodes Raft's messages: type u8 · from u64 · to u64 · term u64 · body, little-endian. An append
  * carries its entries with the same bytes as in the log (entry-codec). So sending costs a header
- * and copies, and received entries go to disk unchanged. Messages that no correct leader sends are
+ * and copies of the short ones, and received entries go to disk unchanged. Messages that no correct leader sends are
  * rejected: entries with gaps, terms that fall or exceed the message's.
  */
 
+import { copiedLengthOf, type Payload } from '../../base/encoding/byte-parts.ts';
 import type { ByteReader } from '../../base/encoding/byte-reader.ts';
 import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { flag, record, u64, union } from '../../base/encoding/format.ts';
@@ -65,8 +66,8 @@ const codec = frameCodec(message, 'a message', frameBytesMax);
  * Writes a message, and encodes its entries if they are not encoded yet.
  * @throws WireError when it does not fit a frame or a number is no safe integer.
  */
-export function encodeMessage(value: Message): Uint8Array {
-  return codec.encode(value, value.type === 'append' ? appendBytes(value.entries) : 0);
+export function encodeMessage(value: Message): Payload {
+  return codec.payloadOf(value, value.type === 'append' ? copiedBytes(value.entries) : 0);
 }
 
 /**
@@ -75,14 +76,19 @@ export function encodeMessage(value: Message): Uint8Array {
  */
 export const decodeMessage = codec.decode;
 
-/** The encoded length of an append with these entries, bytes.
- * @throws WireError if it exceeds a frame */
-function appendBytes(entries: readonly Entry[]): number {
+/** The encoded length of an append with these entries, without the long entries, bytes.
+ * @throws WireError if the whole append exceeds a frame */
+function copiedBytes(entries: readonly Entry[]): number {
   const count = entries.length;
   if (count > appendEntriesMax) throw new WireError(`an append of ${count} entries`);
   let size = appendHeadBytes;
-  for (let i = 0; i < count; i++) size += encodeEntry(entries[i] as Entry).length;
-  if (size <= frameBytesMax) return size;
+  let copied = appendHeadBytes;
+  for (let i = 0; i < count; i++) {
+    const encoded = encodeEntry(entries[i] as Entry);
+    size += encoded.length;
+    copied += copiedLengthOf(encoded);
+  }
+  if (size <= frameBytesMax) return copied;
   throw new WireError(`an append of ${size} bytes, more than ${frameBytesMax}`);
 }
 

@@ -8,6 +8,7 @@
  */
 
 import type { MessagePort } from 'node:worker_threads';
+import { type Payload, partsOf } from '../../base/encoding/byte-parts.ts';
 import { nodeClock } from '../../base/node-clock.ts';
 import type { ClientStream } from '../transport.ts';
 
@@ -31,7 +32,7 @@ export class LocalStream implements ClientStream {
   readonly receivedBytes = 0;
   readonly #port: MessagePort;
   readonly #guard: Guard;
-  #queued: Uint8Array[] = [];
+  #queued: Payload[] = [];
   /** The bytes that `send` has accepted, and the other end has not confirmed. */
   #unreadBytes = 0;
   /** The bytes that this end has taken, and not confirmed. */
@@ -49,7 +50,7 @@ export class LocalStream implements ClientStream {
     });
   }
 
-  send(frames: readonly Uint8Array[]): boolean {
+  send(frames: readonly Payload[]): boolean {
     if (this.#reason !== null || this.#unreadBytes > unreadBytesMax) return false;
     if (this.#queued.length === 0) nodeClock.atTurnEnd(() => this.#flush());
     for (const frame of frames) {
@@ -91,9 +92,9 @@ export class LocalStream implements ClientStream {
     // A frame may be a view of a pool, or of memory that its sender still uses. So it cannot move.
     const packed = Buffer.allocUnsafeSlow(lengths.reduce((sum, length) => sum + length));
     let at = 0;
-    for (const frame of frames) {
-      packed.set(frame, at);
-      at += frame.length;
+    for (const part of frames.flatMap(partsOf)) {
+      packed.set(part, at);
+      at += part.length;
     }
     this.#port.postMessage({ bytes: packed.buffer, lengths } satisfies Message, [packed.buffer]);
   }

@@ -6,6 +6,7 @@
 
 import type { ClientPath } from '../../../src/api/grpc/methods.ts';
 import { Queue } from '../../../src/base/collections/queue.ts';
+import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
 import type { ClientStream } from '../../../src/transport/transport.ts';
 import { guest } from '../models/auth-model.ts';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.ts';
@@ -69,7 +70,8 @@ export class SimClientStream implements ClientStream, EndEvents {
     return this.#end.process.monotonicMillis() - this.#heardMillis;
   }
 
-  send(frames: readonly Uint8Array[]): boolean {
+  send(payloads: readonly Payload[]): boolean {
+    const frames = payloads.map(wholeOf);
     if (this.#isClosing || this.#over !== null) return false;
     let bytes = 0;
     for (const frame of frames) bytes += frame.length;

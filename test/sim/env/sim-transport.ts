@@ -5,6 +5,7 @@
  */
 
 import type { Timer } from '../../../src/base/clock.ts';
+import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.ts';
 import {
@@ -274,7 +275,8 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     return this.#links.get(peer)?.at(-1)?.roundTripMillis ?? 0;
   }
 
-  send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean {
+  send(peer: PeerId, channel: Channel, payloads: readonly Payload[]): boolean {
+    const frames = payloads.map(wholeOf);
     const ends = this.#links.get(peer);
     if (ends === undefined || !this.process.isUp) return false;
     const end = ends[ends.length - 1] as PeerEnd;

@@ -3,6 +3,7 @@
  */
 
 import type { Clock } from '../../../src/base/clock.ts';
+import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
 import type { ClientStream } from '../../../src/transport/transport.ts';
 
 /** One end of a stream in memory. */
@@ -36,7 +37,8 @@ export class MemoryStream implements ClientStream {
     return this.#clock.monotonicMillis() - this.#heardMillis;
   }
 
-  send(frames: readonly Uint8Array[]): boolean {
+  send(payloads: readonly Payload[]): boolean {
+    const frames = payloads.map(wholeOf);
     if (this.space === 0) return false;
     if (this.space !== null) this.space -= 1;
     this.sends += 1;

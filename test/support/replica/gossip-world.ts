@@ -4,6 +4,7 @@
  * for a run follows from its seed.
  */
 
+import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
 import type { Log, LogFields } from '../../../src/base/log.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import { Gossip } from '../../../src/cluster/gossip/gossip.ts';
@@ -75,7 +76,7 @@ export class Gossiper {
           addresses: () => [this.address],
           isLinked: (peer) => this.linked.has(peer),
           roundTripMillis: () => 2 * (world.options.distanceMillis ?? 0),
-          send: (peer, _, frames) => world.send(this, peer, frames),
+          send: (peer, _, frames) => world.send(this, peer, frames.map(wholeOf)),
           publish: (bytes) => world.flood(this, bytes),
         },
         loopDelayMillis: () => 0,

@@ -5,6 +5,7 @@
  * follower's disk.
  */
 
+import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
 import { gapHeadBytes, packPages, pageBytes } from '../../../src/base/encoding/packed-pages.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import { StoreDamageError, ViewEndedError } from '../../../src/base/store.ts';
@@ -375,7 +376,7 @@ export class TransferWorld {
       },
       transport: {
         roundTripMillis: () => 0,
-        send: (peer, _channel, frames) => this.send(id, Number(peer), frames[0]),
+        send: (peer, _channel, frames) => this.send(id, Number(peer), frames.map(wholeOf)[0]),
       },
     });
     this.senders.set(id, senders);

@@ -3,6 +3,7 @@
  */
 
 import type { Socket } from 'node:net';
+import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
 import { MessageSplitter, prefixOf } from '../../../src/proto/grpc/message-splitter.ts';
 import type { ClientStream } from '../../../src/transport/transport.ts';
 
@@ -26,7 +27,8 @@ export function serveBatch(stream: Socket): ClientStream {
     receivedBytes: 0,
     send: (frames) => {
       if (!stream.writable) return false;
-      for (const frame of frames) stream.write(Buffer.concat([prefixOf(frame.length), frame]));
+      for (const frame of frames.map(wholeOf))
+        stream.write(Buffer.concat([prefixOf(frame.length), frame]));
       return true;
     },
     onFrames: (handler) => stream.on('data', (chunk: Uint8Array) => handler(splitter.add(chunk))),

@@ -21,7 +21,7 @@ import { encodeHistory } from '../../../src/storage/codecs/notes-codec.ts';
 import type { DiskError } from '../../../src/storage/disk/disk.ts';
 import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.ts';
 import type { SnapshotStore } from '../../../src/storage/snapshots/snapshot-store.ts';
-import { decodeMessage, encodeMessage } from '../../../src/transport/messages/message-codec.ts';
+import { decodeMessage } from '../../../src/transport/messages/message-codec.ts';
 import {
   decodeTransfer,
   encodeTransfer,
@@ -32,6 +32,7 @@ import { FakeClock } from '../../support/fake-clock.ts';
 import { Directory, Source } from '../../support/replica/transfer-world.ts';
 import { base } from '../../support/storage/wal-fixture.ts';
 import { CollectedLog } from '../../support/transport/transport-world.ts';
+import { encodeMessage } from '../../support/transport/whole-frames.ts';
 
 type Port = ReplicaDeps['directory'];
 

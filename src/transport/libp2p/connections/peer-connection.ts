@@ -24,6 +24,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
 import type { Clock, Timer } from '../../../base/clock.ts';
+import type { Payload } from '../../../base/encoding/byte-parts.ts';
 import { lengthOf } from '../../../base/encoding/join-bytes.ts';
 import type { Meters } from '../../../base/metrics/meters.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
@@ -232,7 +233,7 @@ export class PeerConnection implements RunConnection {
 
   /** Queues frames for sending.
    * @returns false: the channel's full queue has rejected them, or the connection has ended */
-  send(channel: Channel, frames: readonly Uint8Array[]): boolean {
+  send(channel: Channel, frames: readonly Payload[]): boolean {
     return !this.#ended && this.writers[channel].push(frames);
   }
 

@@ -8,6 +8,7 @@
  */
 
 import { pipe } from 'it-pipe';
+import { type Payload, wholeOf } from '../../../base/encoding/byte-parts.ts';
 import type { ByteWriter } from '../../../base/encoding/byte-writer.ts';
 import { WireError } from '../../../base/encoding/wire-error.ts';
 import { decodeSignal, type Signal } from '../../messages/signal-codec.ts';
@@ -20,7 +21,7 @@ export const frameKind = { data: 0, signal: 1 } as const;
 /** A frame to send. */
 export interface Frame {
   readonly kind: number;
-  readonly payload: Uint8Array;
+  readonly payload: Payload;
 }
 
 /** An incomplete frame that does not grow for this long ends the stream, milliseconds. */
@@ -36,7 +37,7 @@ export interface FrameSink {
 /** Writes a frame with its length. */
 export function writeFrame(writer: ByteWriter, frame: Frame): void {
   writeHeader(writer, frame);
-  writer.raw(frame.payload);
+  writer.raw(wholeOf(frame.payload));
 }
 
 /** Writes the header of a frame: its length and its kind. */

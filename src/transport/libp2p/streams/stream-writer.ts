@@ -12,6 +12,7 @@ import { Uint8ArrayList } from 'uint8arraylist';
 import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { Queue } from '../../../base/collections/queue.ts';
+import { type Payload, partsOf } from '../../../base/encoding/byte-parts.ts';
 import { ByteWriter } from '../../../base/encoding/byte-writer.ts';
 import { lengthOf } from '../../../base/encoding/join-bytes.ts';
 import { encodeSignal, type Signal } from '../../messages/signal-codec.ts';
@@ -100,7 +101,7 @@ export class StreamWriter {
 
   /** Queues data frames, all or none.
    * @returns false: the queue is full and rejects new frames, or the writer is closed */
-  push(frames: readonly Uint8Array[]): boolean {
+  push(frames: readonly Payload[]): boolean {
     if (this.#closed) return false;
     const { frameBytesMax, queuedBytesMax, overflow } = this.#rules;
     const bytes = lengthOf(frames) + frames.length * headerBytes;
@@ -169,7 +170,7 @@ export class StreamWriter {
     if (sizeOf(this.#queue.at(0) as Frame) > copiedBytesMax) {
       const frame = this.#shift();
       writeHeader(writer, frame);
-      return new Uint8ArrayList(writer.finish(), frame.payload);
+      return new Uint8ArrayList(writer.finish(), ...partsOf(frame.payload));
     }
     const frames: Frame[] = [];
     let bytes = 0;

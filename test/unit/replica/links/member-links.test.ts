@@ -9,9 +9,9 @@ import type { Entry, Membership } from '../../../../src/raft/types.ts';
 import type { Requests } from '../../../../src/replica/consensus/requests.ts';
 import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.ts';
 import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.ts';
-import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.ts';
-import { encodeMessage } from '../../../../src/transport/messages/message-codec.ts';
+import { decodeForward } from '../../../../src/transport/messages/forward-codec.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
+import { encodeForward, encodeMessage } from '../../../support/transport/whole-frames.ts';
 
 function linksWith(transport: Partial<MemberLinksDeps['transport']>): MemberLinks {
   const self = { memberId: 1, clusterId: 'c' } as Membership;

@@ -10,10 +10,10 @@ import type { Entry } from '../../../../src/raft/types.ts';
 import {
   appendEntriesMax,
   decodeMessage,
-  encodeMessage,
 } from '../../../../src/transport/messages/message-codec.ts';
 import { message } from '../../../support/codecs/arbitraries.ts';
 import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';
+import { encodeMessage } from '../../../support/transport/whole-frames.ts';
 
 codecSuite(test, {
   name: 'message',

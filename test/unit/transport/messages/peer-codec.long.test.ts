@@ -17,12 +17,13 @@ import {
   decodeControl,
   encodeControl,
 } from '../../../../src/transport/messages/control-codec.ts';
-import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.ts';
+import { decodeForward } from '../../../../src/transport/messages/forward-codec.ts';
 import { decodeRequest, encodeRequest } from '../../../../src/transport/messages/operator-codec.ts';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
 import { peersMax } from '../../../../src/transport/messages/peer-messages.ts';
 import { control, forward } from '../../../support/codecs/arbitraries.ts';
 import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';
+import { encodeForward } from '../../../support/transport/whole-frames.ts';
 
 codecSuite(test, {
   name: 'forward',
