@@ -150,6 +150,9 @@ export interface Transport {
   isLinked(peer: PeerId): boolean;
   /** The latest round-trip time to `peer`, milliseconds; 0 without a link or a measurement. */
   roundTripMillis(peer: PeerId): number;
+  /** The shortest of the last few round trips to `peer`, which has least of the delays of busy
+   * servers; milliseconds. Infinite without a link or a measurement. */
+  leastRoundTripMillis(peer: PeerId): number;
   /**
    * Queues frames for a peer. All frames of one turn of the event loop are sent in one write.
    * False: there is no link, or the channel's full queue rejected them.

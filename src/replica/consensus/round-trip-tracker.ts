@@ -10,9 +10,9 @@ import type { PeerId, Transport } from '../../transport/transport.ts';
 import type { PartDeps } from '../part-deps.ts';
 import type { Driver } from './driver.ts';
 
-/** A majority of voters counts as near if the round trip to it was at most `nearMillisMax` at some
- * time within the last `nearMemoryMillis`. Other measurements may be longer, because they include
- * the delays of busy servers. */
+/** A majority of voters counts as near if a single round trip to each of them took at most
+ * `nearMillisMax` within the last `nearMemoryMillis`. The usual round trip says little, because it
+ * includes the delays of busy servers, and those are the servers that gain by being near. */
 const nearMillisMax = 2;
 const nearMemoryMillis = 120_000;
 
@@ -25,7 +25,10 @@ const checkMillis = 250;
 
 export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
   readonly driver: Pick<Driver, 'input' | 'isNear' | 'holdsProposals'>;
-  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
+  readonly transport: Pick<
+    Transport,
+    'self' | 'isLinked' | 'roundTripMillis' | 'leastRoundTripMillis'
+  >;
 }
 
 /** How well a server reaches the voters. */
@@ -48,10 +51,10 @@ export class RoundTripTracker {
   #others: readonly MemberInfo[] = [];
   #isVoter = false;
   #ticks = 0;
-  /** When the round trip to a majority was last checked, and when it was last short; monotonic
-   * milliseconds. */
+  /** When the round trip to a majority was last checked, and when that to each voter was last
+   * short; monotonic milliseconds. */
   #checkedAt = Number.NEGATIVE_INFINITY;
-  #nearAt = Number.NEGATIVE_INFINITY;
+  readonly #nearAt = new Map<PeerId, number>();
 
   constructor(tickMillis: number, deps: RoundTripTrackerDeps) {
     this.#tickMillis = tickMillis;
@@ -63,6 +66,9 @@ export class RoundTripTracker {
     const others = members.filter(({ peerId }) => peerId !== this.#deps.transport.self);
     this.#voters = others.filter(votes).map(({ peerId }) => peerId);
     this.#isVoter = members.filter(votes).length > this.#voters.length;
+    for (const peer of this.#nearAt.keys()) {
+      if (!this.#voters.includes(peer)) this.#nearAt.delete(peer);
+    }
     const learners = others.filter((member) => !votes(member)).reverse();
     this.#others = this.#isVoter ? [...others.filter(votes), ...learners] : [];
   }
@@ -94,13 +100,15 @@ export class RoundTripTracker {
   }
 
   #checkNearness(): void {
-    const { driver, clock } = this.#deps;
+    const { driver, clock, transport } = this.#deps;
     const now = clock.monotonicMillis();
     if (now - this.#checkedAt < checkMillis) return;
     this.#checkedAt = now;
-    const { majorityMillis } = this.links();
-    if (majorityMillis !== null && majorityMillis <= nearMillisMax) this.#nearAt = now;
-    driver.isNear = now - this.#nearAt < nearMemoryMillis;
+    for (const peer of this.#voters) {
+      if (transport.leastRoundTripMillis(peer) <= nearMillisMax) this.#nearAt.set(peer, now);
+      else if (now - (this.#nearAt.get(peer) ?? now) >= nearMemoryMillis) this.#nearAt.delete(peer);
+    }
+    driver.isNear = this.#isVoter && 1 + this.#nearAt.size >= majority(this.#voters.length + 1);
     driver.holdsProposals = driver.isNear && this.#voters.length >= otherVotersMin;
   }
 }

@@ -275,6 +275,10 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
     return this.#links.get(peer)?.at(-1)?.roundTripMillis ?? 0;
   }
 
+  leastRoundTripMillis(peer: PeerId): number {
+    return this.isLinked(peer) ? this.roundTripMillis(peer) : Number.POSITIVE_INFINITY;
+  }
+
   send(peer: PeerId, channel: Channel, payloads: readonly Payload[]): boolean {
     const frames = payloads.map(wholeOf);
     const ends = this.#links.get(peer);

@@ -201,6 +201,11 @@ export class PeerConnection implements RunConnection {
     return this.#roundTrip.millis;
   }
 
+  /** The shortest of the latest round trips, milliseconds; infinite before the first. */
+  get leastRoundTripMillis(): number {
+    return this.#roundTrip.leastMillis;
+  }
+
   /** True if the second libp2p connection, for large frames, is open, so that all channels work. */
   get hasBulk(): boolean {
     return this.#bulk !== null;

@@ -21,10 +21,17 @@ export class RoundTrip {
    * milliseconds; null: none has arrived. The echo in our own keepalives is computed from it. */
   #aheadMillis: number | null = null;
   #millis = 0;
+  #leastMillis = Number.POSITIVE_INFINITY;
 
   /** The median round-trip time, milliseconds; 0 before the first measurement. */
   get millis(): number {
     return this.#millis;
+  }
+
+  /** The shortest of the same measurements, milliseconds; infinite before the first. It shows the
+   * distance, because a busy process can only add to a measurement. */
+  get leastMillis(): number {
+    return this.#leastMillis;
   }
 
   /** True once there are enough measurements for the full median. */
@@ -51,6 +58,7 @@ export class RoundTrip {
     this.#samples.push(Math.max(0, millis));
     if (this.#samples.length > samplesMax) this.#samples.shift();
     const sorted = [...this.#samples].sort((a, b) => a - b);
+    this.#leastMillis = sorted[0] as number;
     this.#millis = sorted[sorted.length >> 1] as number;
   }
 }

@@ -70,12 +70,18 @@ for (const [what, configuration, measured, waits] of [
       new FakeClock(),
       { input: () => {}, isNear: false, holdsProposals: false },
     ];
-    const transport = { self: 'p1', isLinked: () => true, roundTripMillis: () => 0 };
+    // The servers are so busy that the usual round trip is long, however near they are.
+    const transport = {
+      self: 'p1',
+      isLinked: () => true,
+      roundTripMillis: () => 20,
+      leastRoundTripMillis: () => 0,
+    };
     const tracker = new RoundTripTracker(10, { transport, clock, driver });
     tracker.configured(configuration);
     for (const [afterMillis, millis] of measured) {
       clock.pass(afterMillis);
-      transport.roundTripMillis = () => millis;
+      transport.leastRoundTripMillis = () => millis;
       tracker.ticked();
     }
     assert.is(driver.holdsProposals, waits);
