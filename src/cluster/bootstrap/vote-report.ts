@@ -8,9 +8,11 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import { tolerated } from '../membership/planner/tolerance.ts';
 
-/** How often a learner checks whether it has become a standby, milliseconds. */
-const standbyCheckMillis = 1000;
+/** How often a learner checks whether it has become a standby, and a voter whether missing voters
+ * have returned, milliseconds. */
+const checkMillis = 1000;
 
 /** When a voter checks whether links are missing, milliseconds after it has logged its vote. The
  * voters need two seconds to report that. */
@@ -27,14 +29,17 @@ export interface VoteReportDeps {
   readonly status: () => Votes;
 }
 
-/** Logs whether this server votes, whenever its vote or the number of voters changes. */
+/** Logs whether this server votes, whenever its vote or the number of voters changes, and again
+ * when the cluster tolerates more failures than it has logged. */
 export class VoteReport {
   readonly #deps: VoteReportDeps;
-  #isDue = true;
+  /** When to check the vote next, monotonic milliseconds. Infinite: no check is needed. */
+  #voteAt = 0;
   #hasCaughtUp = false;
   /** Whether this server voted, and the number of voters, at the last log line. Prevents
    * repeats. */
   #logged = '';
+  #loggedTolerance = 0;
   /** When to check next whether this server is a standby (a learner that has caught up), monotonic
    * milliseconds. Infinite: no check is needed. */
   #checkAt = Number.POSITIVE_INFINITY;
@@ -48,7 +53,7 @@ export class VoteReport {
 
   /** Notes that a configuration is committed, so that the next tick checks the vote again. */
   configured(): void {
-    this.#isDue = true;
+    this.#voteAt = 0;
   }
 
   /**
@@ -61,7 +66,7 @@ export class VoteReport {
     this.#hasCaughtUp ||= isCurrent;
     if (!this.#hasCaughtUp) return;
     const now = this.#deps.clock.monotonicMillis();
-    if (this.#isDue) this.#logVote();
+    if (now >= this.#voteAt) this.#logVote(now);
     else if (now >= this.#checkAt) this.#logStandby(votersWanted);
     else if (now >= this.#linksAt) this.#logLinks();
   }
@@ -74,17 +79,20 @@ export class VoteReport {
     this.#deps.log.warn({ reason, faultTolerance }, 'the cluster may tolerate fewer failures');
   }
 
-  #logVote(): void {
+  #logVote(now: number): void {
     const { members, joint, faultTolerance, self } = this.#deps.status();
     const voters = members.filter(({ role }) => role === 'voter');
     // Just after a start the health of other voters is unknown, so the logged fault tolerance would
     // be too low.
     if (joint || voters.some(({ health }) => health === 'unknown')) return;
-    this.#isDue = false;
     const votes = voters.some(({ memberId }) => memberId === self.memberId);
     const state = `${votes} ${voters.length}`;
-    if (state === this.#logged) return;
+    // Operators wait for the full tolerance, which voters that start later bring about.
+    const mayRise = votes && faultTolerance < tolerated(voters.length, voters.length);
+    this.#voteAt = mayRise ? now + checkMillis : Number.POSITIVE_INFINITY;
+    if (state === this.#logged && faultTolerance <= this.#loggedTolerance) return;
     this.#logged = state;
+    this.#loggedTolerance = faultTolerance;
     // A new server with all voters as its PEERS finds one for as long as the cluster works.
     const peers = voters.flatMap(({ addresses }) => addresses.slice(0, 1));
     const fields = { voters: voters.length, faultTolerance, toAddServer: `PEERS=${peers}` };
@@ -98,7 +106,7 @@ export class VoteReport {
     this.#deps.log.info(fields, `${vote}; the cluster now tolerates ${failures}`);
     this.#checkAt = votes || isReplica ? Number.POSITIVE_INFINITY : 0;
     this.#wasStandby = false;
-    if (votes) this.#linksAt = this.#deps.clock.monotonicMillis() + linkCheckMillis;
+    if (votes) this.#linksAt = now + linkCheckMillis;
   }
 
   #logStandby(votersWanted: number): void {
@@ -107,7 +115,7 @@ export class VoteReport {
     const standbys = members.filter(({ role, health }) => role === 'standby' && health === 'alive');
     const wasStandby = this.#wasStandby;
     this.#wasStandby = standbys.some(({ memberId }) => memberId === self.memberId);
-    this.#checkAt = clock.monotonicMillis() + standbyCheckMillis;
+    this.#checkAt = clock.monotonicMillis() + checkMillis;
     // Every learner is a standby for a moment before its promotion, so one check is not enough.
     if (!wasStandby || !this.#wasStandby) return;
     this.#checkAt = Number.POSITIVE_INFINITY;

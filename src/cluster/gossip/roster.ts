@@ -61,6 +61,12 @@ export class Roster {
     return this.#members;
   }
 
+  /** Whether a member is shown as dead. Unlike in gossip, that includes a member that has sent no
+   * record in time, such as one that has not returned after a restart of the cluster. */
+  isDead(peer: PeerId): boolean {
+    return this.members.ok && this.#shown.get(peer)?.health === 'dead';
+  }
+
   /** Calls `listener` after each turn of the event loop in which `members` has changed.
    * @returns a function that removes the listener */
   onChanged(listener: () => void): () => void {

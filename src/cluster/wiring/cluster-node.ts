@@ -667,6 +667,7 @@ export class ClusterNode {
     const status = clusterStatus({
       peers: this.#peers,
       gossip: this.#gossip,
+      roster: this.roster,
       clock: this.#gossip.clock,
       selfPeerId: this.#deps.transport.self,
       replica: this.#replica,

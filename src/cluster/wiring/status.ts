@@ -21,6 +21,7 @@ import { type Configuration, type MemberId, type MemberInfo, noMember } from '..
 import { whyNoLeader } from '../../replica/leader-tracker.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.ts';
+import type { Roster } from '../gossip/roster.ts';
 import type { HealthSource } from '../membership/member-tracker.ts';
 import type { ClusterReplica } from '../membership/membership-runner.ts';
 import { toleranceOf } from '../membership/planner/tolerance.ts';
@@ -33,6 +34,7 @@ const deadAfterMillis = 10_000;
 export interface StatusSources {
   readonly peers: Peers;
   readonly gossip: Pick<HealthSource, 'health'> & RecordSource;
+  readonly roster: Pick<Roster, 'isDead'>;
   /** How far the members' clocks are ahead, as measured by this server. */
   readonly clock: { offsetMillis(peerId: string): number | null };
   readonly selfPeerId: string;
@@ -241,12 +243,15 @@ function memberStatus(
   const record = gossip.record(peerId);
   const progress = core.progress.get(id);
   const isSelf = peerId === selfPeerId;
+  const health = isSelf ? 'alive' : healthOf(sources, peerId, progress?.recentlyActive);
+  // The leader's list of standbys is older than this server's view, above all without a leader.
+  const standsBy = standbys.includes(id) && health !== 'dead' && health !== 'left';
   return {
     name,
     memberId: id,
     peerId,
-    role: roleOf(id, core.configuration, record?.role === 'replica', standbys),
-    health: isSelf ? 'alive' : healthOf(sources, peerId, progress?.recentlyActive),
+    role: roleOf(id, core.configuration, record?.role === 'replica', standsBy),
+    health,
     problem: unhealthy.find((one) => one.id === id)?.problem ?? null,
     drained: member.drained === true,
     addresses: peers.addressesOf(peerId),
@@ -361,23 +366,24 @@ function leaderViewOf(
   return { standbys: membership.standbys(), unhealthy };
 }
 
-/** A member's role for the status. A learner that has caught up is shown as a standby. */
+/** A member's role for the status. A learner that runs and has caught up is shown as a standby. */
 function roleOf(
   id: MemberId,
   configuration: Configuration,
   isReplica: boolean,
-  standbys: readonly MemberId[],
+  standsBy: boolean,
 ): MemberStatus['role'] {
   if (isVoter(configuration, id)) return 'voter';
   if (isReplica) return 'replica';
-  return standbys.includes(id) ? 'standby' : 'learner';
+  return standsBy ? 'standby' : 'learner';
 }
 
 /** A member's health for the status. On the leader, recent Raft contact (`active`) means alive,
  * unless the member has said that it stops. Otherwise gossip decides, or, if gossip knows nothing,
- * the silence of the member's link. */
+ * the silence of the member's link. A member that never had a link is `unknown` only until the
+ * roster gives it up. */
 function healthOf(
-  { gossip, peers }: StatusSources,
+  { gossip, peers, roster }: StatusSources,
   peerId: string,
   active: boolean | undefined,
 ): Health {
@@ -389,8 +395,8 @@ function healthOf(
   if (update === 'suspect') return 'suspect';
   if (update === 'alive') return active === false || isCutOff ? 'suspect' : 'alive';
   if (silentMillis === 0) return active === false ? 'suspect' : 'alive';
-  if (silentMillis === Number.POSITIVE_INFINITY) return active === undefined ? 'unknown' : 'dead';
-  return isCutOff ? 'dead' : 'suspect';
+  if (silentMillis !== Number.POSITIVE_INFINITY) return isCutOff ? 'dead' : 'suspect';
+  return active === false || roster.isDead(peerId) ? 'dead' : 'unknown';
 }
 
 function selfRole(core: CoreStatus): 'leader' | 'follower' | 'candidate' {

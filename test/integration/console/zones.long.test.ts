@@ -79,7 +79,7 @@ const inZones = (members: object[]) => members.map((one, at) => ({ ...one, zone:
 const voters = [{}, {}, {}, {}, {}];
 const nine = inZones([
   ...[{}, {}, { drained: true }, { problem: 'crashing' }, {}],
-  ...[{ role: 'standby' }, { role: 'standby', health: 'dead' }, { role: 'replica' }],
+  ...[{ role: 'standby' }, { role: 'learner', health: 'dead' }, { role: 'replica' }],
   { role: 'standby' },
 ]);
 const replicas = Array.from({ length: 200 }, (_, at) => {

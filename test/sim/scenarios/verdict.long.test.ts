@@ -129,6 +129,13 @@ const states: Readonly<Record<string, State>> = {
     },
     said: /^(degraded stopped;){2}$/,
   },
+  'all have lost their power, and a voter never returns': {
+    enter: (_, [a, b, c]) => {
+      for (const host of [a, b, c]) host.kill(true);
+      for (const host of [a, b]) host.start();
+    },
+    said: /^(degraded dead;){2}$/,
+  },
   'a voter is drained': {
     enter: (cluster, [a, b]) => cluster.operate(a, { type: 'drain', name: b.name }),
     said: /^(degraded drained;){3}$/,
@@ -259,7 +266,7 @@ for (const [name, state] of Object.entries(states)) {
 }
 
 test(
-  'a standby keeps its role in an election, and a dead voter that was replaced is one too',
+  'a standby keeps its role in an election, and a dead voter that was replaced is none',
   inCluster({}, (cluster) => {
     const { leader } = cluster;
     const [standby] = cluster.grow(1, 'any') as [SimHost];
@@ -271,8 +278,14 @@ test(
       assert.not.ok(roles(standby).includes('learner'), `at ${cluster.now}: ${roles(standby)}`);
       return roles(standby).every((role) => role === 'voter');
     }, 'the standby gets no vote');
-    cluster.pass(2000);
-    assert.equal(roles(leader), ['standby', 'standby', 'standby']);
+    const endMillis = cluster.now + 3000;
+    cluster.until(() => {
+      assert.not.ok(roles(leader).includes('standby'), `at ${cluster.now}: ${roles(leader)}`);
+      return cluster.now >= endMillis;
+    }, 'the time does not pass');
+    assert.equal(roles(leader), ['learner', 'learner', 'learner']);
+    leader.start();
+    cluster.until(() => roles(leader).every((role) => role === 'standby'), 'it stays a learner');
   }),
 );
 

@@ -70,11 +70,11 @@ export function isReady(input: PlannerInput, id: MemberId): boolean {
   return isEligible(input, id) && isStable(input, id);
 }
 
-/** Whether a former voter or standby that is not ready still has the role of a standby: it is down,
- * or has shown no fault to a leader that has not watched it for long enough yet. */
+/** Whether a former voter or standby that is not ready still has the role of a standby: it is not
+ * known to be down yet, or has shown no fault to a leader that has not watched it for long. */
 export function staysStandby(input: PlannerInput, id: MemberId, leadingForMillis: number): boolean {
   const view = input.members.get(id);
-  if (view === undefined || isDrained(input, id)) return false;
+  if (view === undefined || isDrained(input, id) || deadForMillis(input, id) > 0) return false;
   if (!view.alive || isStopping(input, id) || leadingForMillis < patienceMillis) return true;
   return isEligible(input, id) && view.healthyForMillis + patienceMillis >= leadingForMillis;
 }

@@ -44,6 +44,25 @@ test('a server says that it does not vote, and later what its cluster tolerates'
   ]);
 });
 
+test('a voter logs each higher tolerance once, when the other voters start later', () => {
+  const log = new EventLog();
+  const tolerances = [0, 0, 1, 0, 1, 2, 1, 2];
+  let now = 0;
+  const members = [1, 2, 3, 4, 5].map((memberId) => {
+    return { memberId, role: 'voter', health: 'alive', addresses: [] } as never;
+  });
+  const status = () => {
+    const faultTolerance = tolerances[Math.floor(now / 2000)] as number;
+    return { members, joint: false, faultTolerance, self: { memberId: 1 } };
+  };
+  const report = new VoteReport({ clock: { monotonicMillis: () => now }, log, status });
+  for (; now < 2000 * tolerances.length; now += 100) report.ticked(true, 5);
+  assert.equal(
+    log.events.map((event) => event.split('tolerates ')[1]),
+    ['0 failures', '1 failure', '2 failures'],
+  );
+});
+
 test('a voter takes its word back, once, if links turn out to be missing', () => {
   for (const [missing, warnings] of [
     [{}, 0],

@@ -27,6 +27,8 @@ type HealthAndRecords = StatusSources['gossip'];
 /** Gossip that has heard nothing. */
 const unheard: HealthAndRecords = { ...noGossip, record: () => null };
 
+const roster = { isDead: () => false };
+
 /** What was measured of the clocks. */
 const clock = { offsetMillis: (peer: string) => (peer === 'p2' ? -1500 : null) };
 
@@ -93,6 +95,7 @@ function statusOf(
     leaderless: { millis: 40, lastLeader: 'n2' },
     gossipSent: { frames: 20, bytes: 300 },
     gossip,
+    roster,
     clock,
     clients: 3,
     error: leads.error ?? null,
@@ -207,6 +210,15 @@ test('a member that said that it stops has left; one that just died is dead', ()
       ['alive', update],
     );
   }
+});
+
+test('a member that is down is no standby, whatever the last leader has said', () => {
+  const roles = (['alive', 'suspect', 'dead', 'left'] as const).map((update) => {
+    const gossip = { ...unheard, health: () => ({ update, deadForMillis: 0 }) };
+    const leads = { leader: 0, standbys: [2] };
+    return statusOf(configurationOf([1], [2]), { p2: 100 }, 'p1', gossip, leads).members[1]?.role;
+  });
+  assert.equal(roles, ['standby', 'standby', 'learner', 'learner']);
 });
 
 test('where a member stands, and how its disk is, is what its record says', () => {
@@ -345,6 +357,7 @@ test('what gossip has sent is told, in a cluster and on the way to one', () => {
     leaderless: null,
     gossipSent: { frames: 2, bytes: 30 },
     gossip: unheard,
+    roster,
     clock,
     otherClusters: [],
     clients: 0,
