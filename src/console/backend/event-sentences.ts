@@ -142,7 +142,9 @@ export const rewordings: Readonly<Record<string, string>> = {
   'client rejected: too many client connections': 'A client was rejected: too many are connected.',
   'connections rejected: too many are open': 'Connections were rejected: too many are open.',
   'connections rejected: they have no valid secret, certificate or login':
-    'Connections without valid credentials were rejected. The last came from {last}.',
+    'Connections with a wrong secret or certificate were rejected. The last came from {last}.',
+  'connections without credentials were not served':
+    'Connections without credentials were not served. The last came from {last}.',
   'znodes exceed their soft quota': 'Znodes exceed their soft quota. It is set on {path}.',
   'lines of the audit log were lost': 'Lines of the audit log were lost. Their number is {lines}.',
   'read the list of revoked certificates': 'The list of revoked certificates was read.',

@@ -31,10 +31,12 @@ import {
   clientPathOf,
   createTlsServer,
   type HttpHandler,
+  hasWrongCertificate,
   type Protection,
   validateAccess,
 } from './http-access.ts';
 import { NewConnection, type Protocol } from './new-connection.ts';
+import type { Refusal } from './refusal.ts';
 import { keepWritesShort } from './short-writes.ts';
 import {
   validateZooKeeperAccess,
@@ -96,7 +98,7 @@ export interface ClientAcceptorDeps {
   /** Serves connections that use ZooKeeper's protocol. @default they are closed */
   readonly zooKeeper?: ZooKeeperService | undefined;
   /** Called when a client is rejected because it lacks the secret, a certificate or a login. */
-  readonly unknownPeer: (remote: string, reason: string) => void;
+  readonly refused: (refusal: Refusal) => void;
 }
 
 export class ClientAcceptor {
@@ -349,10 +351,10 @@ export class ClientAcceptor {
 
   /** Passes on the connection of another server. Without a secret, libp2p would accept anyone. */
   #acceptServer(socket: Socket, passToLibp2p: (socket: Socket) => void): void {
-    const { secret, unknownPeer } = this.#deps;
+    const { secret } = this.#deps;
     if (secret !== null || this.#protectionOf(socket).isAdmitted) return passToLibp2p(socket);
-    // A connection that is closed already, such as a probe of the port, has no owner.
-    unknownPeer(remoteAddressOf(socket), `it has closed at once, or ${accountErrors.notAdmitted}`);
+    // Only the other server logs the refusal. This side cannot tell another account from a dial
+    // that was given up while this process was paused, because a closed socket has no owner.
     socket.resume().end(accountErrors.refused, () => socket.destroy());
   }
 
@@ -360,7 +362,7 @@ export class ClientAcceptor {
    * is root; with the publicly known key, it must log in, unless the cluster has no secret and
    * admits it. */
   #acceptKeyed(socket: TLSSocket): void {
-    const { http, secret, unknownPeer } = this.#deps;
+    const { http, secret } = this.#deps;
     if (http === undefined) return void socket.destroy();
     const host = plainHost(socket.remoteAddress ?? '');
     const isRoot = this.#withSecret.has(socket);
@@ -375,7 +377,7 @@ export class ClientAcceptor {
     // With a secret, the handshake has already failed for a client that is not served.
     const isChecked = needsLogin && secret === null;
     const error = isChecked ? validateAccess({ ...path, usesTls: false }, protection) : null;
-    if (error !== null) unknownPeer(remoteAddressOf(socket), error);
+    if (error !== null) this.#refused(socket, error, false);
     http(socket, {
       ...path,
       isRoot,
@@ -387,15 +389,16 @@ export class ClientAcceptor {
   }
 
   #acceptHttp(socket: Socket): void {
-    const { http, unknownPeer } = this.#deps;
+    const { http } = this.#deps;
     const client = clientPathOf(socket, this.#protectionOf(socket));
-    if (client.rejection !== undefined) unknownPeer(remoteAddressOf(socket), client.rejection);
+    const { rejection } = client;
+    if (rejection !== undefined) this.#refused(socket, rejection, hasWrongCertificate(client));
     if (http !== undefined) http(socket, client);
     else socket.destroy();
   }
 
   #acceptZooKeeper(socket: Socket): void {
-    const { zooKeeper, unknownPeer } = this.#deps;
+    const { zooKeeper } = this.#deps;
     const protection = this.#protectionOf(socket);
     const { certificates, hasSecret, hasUsers } = protection;
     const path = clientPathOf(socket, protection);
@@ -409,10 +412,15 @@ export class ClientAcceptor {
     const needsLogin = error !== null && hasUsers && isPrivate && path.rejection === undefined;
     const isServed = error === null || needsLogin;
     const cause = hasUsers ? '. Authentication is on, or this server has not caught up yet' : '';
-    if (!isServed) unknownPeer(remoteAddressOf(socket), error + cause);
+    if (!isServed) this.#refused(socket, error + cause, hasWrongCertificate(path));
     if (isServed && zooKeeper !== undefined) {
       zooKeeper.accept(socket, zooKeeperPathOf(socket, { ...path, needsLogin }));
     } else socket.destroy();
+  }
+
+  #refused(socket: Socket, reason: string, hasShownCredentials: boolean): void {
+    const credentials = hasShownCredentials ? 'wrong' : 'none';
+    this.#deps.refused({ remote: remoteAddressOf(socket), reason, credentials });
   }
 
   /** Detects the protocol inside TLS from the first bytes. That is needed because ZooKeeper's
@@ -473,7 +481,7 @@ export class ClientAcceptor {
     else this.#withSecret.delete(socket);
     if (key !== null && (hasSecret || this.#servesOpenKey(socket))) return key;
     const reason = hasSecret ? 'it has another secret' : 'it speaks without a secret';
-    this.#deps.unknownPeer(remoteAddressOf(socket), reason);
+    this.#refused(socket, reason, hasSecret);
     return null;
   }
 

@@ -35,6 +35,11 @@ const untrusted =
 
 const revoked = 'the client certificate was revoked: use a new one';
 
+/** Whether a client is rejected for a certificate that it has shown. */
+export function hasWrongCertificate({ rejection }: ClientPath): boolean {
+  return rejection === untrusted || rejection === revoked;
+}
+
 /** Knows which certificates of clients are revoked. */
 export interface Revocations {
   /** Returns false if the client's certificate on a connection is revoked. Otherwise it watches the

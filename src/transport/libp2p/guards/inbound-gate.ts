@@ -1,7 +1,7 @@
 /**
  * Limits what unknown peers may hold open: connections that have not proved a key (in total, for
  * each host, and per second), connections in total, and connections that proved a key but are not
- * used. It also logs peers that lack the secret of a closed cluster. libp2p's own limits are off
+ * used. It also logs the connections that were refused for their credentials. libp2p's own limits are off
  * (libp2p-node.ts), because they count all hosts together and reject known peers too.
  *
  * Peers that this server wants a link to (`Transport.keep`) get in even at the limit. While such a
@@ -15,11 +15,16 @@ import type { Log } from '../../../base/log.ts';
 import type { Usage } from '../../../base/metrics/usage.ts';
 import { KeyedTokenBucket, type Rate } from '../../../base/token-bucket.ts';
 import { fromMultiaddr } from '../../network/addresses.ts';
+import type { Refusal } from '../../port/refusal.ts';
 import type { Dialler } from '../connections/dialler.ts';
 import type { CompleteOptions } from '../transport-options.ts';
 
 /** Log messages about rejected connections are at least this far apart, milliseconds. */
 const logEveryMillis = 10_000;
+
+const withWrongCredentials =
+  'connections rejected: they have no valid secret, certificate or login';
+const withoutCredentials = 'connections without credentials were not served';
 
 /** A host may use its allowance of new connections for this many seconds in one burst. */
 const burstSeconds = 5;
@@ -50,10 +55,8 @@ export class InboundGate {
   #rejected = 0;
   /** How many of the rejected connections were already reported in the log. */
   #rejectedReported = 0;
-  #unknownPeers = 0;
-  /** The last peer that was rejected for lack of the secret; null: none since the last log
-   * message. */
-  #unknownPeer: { readonly remote: string; readonly reason: string } | null = null;
+  /** For each kind of refusal since the last log message: how many there were, and the last. */
+  readonly #refusals = new Map<Refusal['credentials'], Refusal & { connections: number }>();
   #sinceLogMillis = logEveryMillis;
 
   constructor(options: CompleteOptions, log: Log, kept: KeptPeers) {
@@ -77,12 +80,12 @@ export class InboundGate {
     },
   };
 
-  /** Records, for the next log message, that a server or a client was rejected because it does not
-   * have the secret. */
-  unknownPeer(remote: string, reason: string): void {
+  /** Records, for the next log message, that a server or a client was refused for its
+   * credentials. */
+  refused(refusal: Refusal): void {
     if (this.#options.lacksSecret()) return;
-    this.#unknownPeers += 1;
-    this.#unknownPeer = { remote, reason };
+    const before = this.#refusals.get(refusal.credentials)?.connections ?? 0;
+    this.#refusals.set(refusal.credentials, { ...refusal, connections: before + 1 });
   }
 
   /** Counts a connection that has proved its key. An inbound one is closed unless `used` follows
@@ -122,18 +125,14 @@ export class InboundGate {
       this.#log.warn({ connections: rejected }, 'connections rejected: too many are open');
       this.#sinceLogMillis = 0;
     }
-    if (this.#unknownPeer !== null) {
-      const { remote, reason } = this.#unknownPeer;
-      const reported = { connections: this.#unknownPeers, last: remote, reason };
-      this.#log.warn(
-        reported,
-        'connections rejected: they have no valid secret, certificate or login',
-      );
+    for (const { credentials, connections, remote, reason } of this.#refusals.values()) {
+      const fields = { connections, last: remote, reason };
+      if (credentials === 'none') this.#log.info(fields, withoutCredentials);
+      else this.#log.warn(fields, withWrongCredentials);
       this.#sinceLogMillis = 0;
     }
     this.#rejectedReported = this.#rejected;
-    this.#unknownPeers = 0;
-    this.#unknownPeer = null;
+    this.#refusals.clear();
   }
 
   /** How much of the limits for connections and for handshakes is used. Rejections of both kinds

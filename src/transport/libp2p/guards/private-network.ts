@@ -16,6 +16,7 @@ import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { secretErrors } from '../../network/dial-error.ts';
 import type { NetworkSecret } from '../../network/network-secret.ts';
+import type { Refusal } from '../../port/refusal.ts';
 import { multistreamHeader, startsNegotiation } from './negotiation-reader.ts';
 
 /** Length of a nonce, bytes. Each side of each connection has its own random one. */
@@ -23,6 +24,14 @@ export const nonceBytes = 24;
 
 /** Length of the opening that each side sends first, bytes: a nonce and its HMAC-SHA-256. */
 const openingBytes = nonceBytes + 32;
+
+/** The end of the nonce of a dialler that waits for its secret, and has only a stand-in. Without
+ * this mark, each server that joins would look like one with a wrong secret. */
+const standInMark = Buffer.from('stand-in');
+
+/** What an opening that fits no key has shown: a `wrong` key, the mark of a `standIn`, or the
+ * `plain` start of libp2p's negotiation, as from a peer without any secret. */
+type Mismatch = 'wrong' | 'standIn' | 'plain';
 
 /** Which end of a connection sends an opening (a nonce and its HMAC). The HMAC covers the side, so
  * one end's opening is not valid for the other end. */
@@ -80,7 +89,12 @@ export function protectInbound(
         inside.sendData(new Uint8ArrayList(tagOf(key, 'listener', nonce)));
         resolve(key);
       },
-      failed: (isPlain) => rejectWith(new UnknownPeerError(isPlain)),
+      failed: (mismatch) => {
+        const isWaiting = mismatch === 'standIn';
+        rejectWith(
+          isWaiting ? new Error('it waits for the secret') : new UnknownPeerError(mismatch),
+        );
+      },
     });
     if (signal?.aborted === true) aborted();
   });
@@ -90,21 +104,27 @@ export function protectInbound(
  * secret. */
 export class UnknownPeerError extends Error {
   override readonly name = 'UnknownPeerError';
+  readonly credentials: Refusal['credentials'];
 
-  /** @param isPlain true: the dialler began libp2p's negotiation directly, as a peer without any
-   * secret does */
-  constructor(isPlain: boolean) {
-    const another = 'it has another secret, waits to be let in, or is no libp2p node';
-    super(isPlain ? 'it speaks without a secret' : another);
+  constructor(mismatch: 'wrong' | 'plain') {
+    const isPlain = mismatch === 'plain';
+    super(isPlain ? 'it speaks without a secret' : 'it has another secret, or is no libp2p node');
+    this.credentials = isPlain ? 'none' : 'wrong';
   }
 }
 
 /** Shows the cluster's secret on an outbound connection, and checks the answer when it arrives.
  * Data may be sent on the connection at once.
+ * @param isStandIn whether this server still waits for its real secret
  * @returns the key that the connection uses */
-export function protectOutbound(connection: MessageStream, secret: NetworkSecret): Uint8Array {
+export function protectOutbound(
+  connection: MessageStream,
+  secret: NetworkSecret,
+  isStandIn = false,
+): Uint8Array {
   const inside = insideOf(connection);
   const nonce = randomBytes(nonceBytes);
+  if (isStandIn) nonce.set(standInMark, nonceBytes - standInMark.length);
   const { abort, onTransportClosed } = inside;
   let receivedBytes = 0;
   const reported = (): Error =>
@@ -138,9 +158,8 @@ interface Reception {
   readonly received?: (byteCount: number) => void;
   /** Called when the other side's HMAC fits this key. Data passes from now on. */
   opened(key: Uint8Array): void;
-  /** Called when the other side's HMAC fits no key.
-   * @param isPlain true: the other side sent no HMAC, but began libp2p's negotiation */
-  failed(isPlain: boolean): void;
+  /** Called when the other side's HMAC fits no key. */
+  failed(mismatch: Mismatch): void;
 }
 
 /** Holds back the input of a connection until the other side's opening (a nonce and its HMAC) has
@@ -162,10 +181,12 @@ function receive(
     const isPlain = opening.length >= multistreamHeader.length && startsNegotiation(opening);
     if (opening.length < openingBytes && !isPlain) return;
     isDecided = true;
+    if (isPlain) return reception.failed('plain');
     const [nonce, tag] = [opening.subarray(0, nonceBytes), opening.subarray(nonceBytes)];
     const fits = (key: Uint8Array): boolean => timingSafeEqual(tag, tagOf(key, side, nonce));
-    const key = isPlain ? undefined : keys.find(fits);
-    if (key === undefined) return reception.failed(isPlain);
+    const key = keys.find(fits);
+    const isStandIn = standInMark.equals(nonce.subarray(-standInMark.length));
+    if (key === undefined) return reception.failed(isStandIn ? 'standIn' : 'wrong');
     inside.onData = onData;
     before.consume(openingBytes);
     reception.opened(key);
