@@ -55,8 +55,8 @@ export type Input =
   | { readonly type: 'persisted'; readonly index: Index; readonly term: Term }
   /** The state machine has applied up to `index`. */
   | { readonly type: 'applied'; readonly index: Index }
-  /** Another member has applied the entry (index, term), so it is committed. This may arrive before
-   * the leader's append with that entry. */
+  /** Another member, or this one before its restart, has applied the entry (index, term), so it is
+   * committed. This may arrive before the leader's append with that entry. */
   | { readonly type: 'committed'; readonly index: Index; readonly term: Term }
   /** Answers a `fetch` with the entries read from disk; empty if they no longer exist. */
   | { readonly type: 'fetched'; readonly to: MemberId; readonly entries: readonly Entry[] }

@@ -271,6 +271,9 @@ export interface ReplicaApi {
   /** Answers null once this server has applied entry `index`, or BEHIND when that takes too long.
    * So a read can be as new as one that the caller made elsewhere. */
   whenApplied(index: Index, answer: (error: ErrorInfo | null) => void): void;
+  /** Answers null once a server without a leader has applied all that it knows to be committed, or
+   * can apply no more. After a crash, its state is older until then. */
+  afterReplay(answer: (error: ErrorInfo | null) => void): void;
   /** Users and roles as this server has applied them; null while it is in no cluster. */
   readonly auth: AuthView | null;
   /** Whether `auth` may be outdated: the log that this server had at its start, or that it needs in

@@ -311,7 +311,10 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     }
     this.#driver.start(isBootstrapped);
     const { halt = null } = this.#opened.notes?.notes ?? {};
-    if (halt !== null) this.halt(halt);
+    if (halt !== null) return this.halt(halt);
+    // After a crash, the state is that of the last checkpoint. If no leader ever came, a backup of
+    // this server would lack all writes since then.
+    this.#driver.input({ type: 'committed', ...this.history.committed });
   }
 
   /** Ends this member's part in its cluster, also for later starts. Its log and its state stay as

@@ -292,4 +292,12 @@ export const backupMutants: readonly Mutant[] = [
     killer: { file: 'unit/cluster/discovery/replacement.test.ts', test: 'old members halt' },
     why: 'the old members acknowledge writes beside the cluster that has replaced theirs',
   },
+  {
+    name: 'survivor-saves-its-checkpoint',
+    file: 'src/replica/replica.ts',
+    from: "this.#driver.input({ type: 'committed', ...this.history.committed });",
+    to: '',
+    killer: { file: 'sim/scenarios/last-survivor.long.test.ts', test: 'after its checkpoint' },
+    why: 'the backup of a lost cluster lacks acknowledged writes, or is empty',
+  },
 ];

@@ -88,8 +88,8 @@ export const etcdMutants: readonly Mutant[] = [
   {
     name: 'etcd-snapshot-behind',
     file: 'src/api/etcd/maintenance-service.ts',
-    from: 'else context.whenCurrent(call, send);',
-    to: 'else send();',
+    from: '=== null) context.whenCurrent(call, send);',
+    to: '=== null) send();',
     killer: { file: 'unit/api/etcd/snapshot-start.test.ts', test: 'it catches up first' },
     why: 'a snapshot lacks a write that its server has answered',
   },

@@ -632,4 +632,12 @@ export const permissionMutants: readonly Mutant[] = [
     killer: { file: 'integration/access/logins.long.test.ts', test: 'only its user' },
     why: 'any user gets a link that signs it in as root',
   },
+  {
+    name: 'survivor-gives-any-user-a-backup',
+    file: 'src/api/auth/authorizer.ts',
+    from: 'return principal.maySaveCopy ? null : copyWithheld;',
+    to: 'return null;',
+    killer: { file: 'unit/api/auth/gate.test.ts', test: 'a survivor gives its backup' },
+    why: 'a user who lost a right while a server was down gets all data of that server',
+  },
 ];

@@ -6,7 +6,8 @@
  *
  * Invariants: no data is read before this server has been up to date once, because authentication
  * may have been turned on while the server was down. Nothing is allowed by permissions that the
- * server's own log has replaced. Neither rule holds for a client with the cluster's secret.
+ * server's own log has replaced. Neither rule holds for a client with the cluster's secret. The
+ * first does not hold for the backup of a lost cluster either (`Principal.maySaveCopy`).
  * Source: docs/adr/0028.
  */
 
@@ -55,6 +56,15 @@ const permissionsOutdated: ErrorInfo = {
     'try again, or use another server',
 };
 
+/** The error for a backup that a server without a leader may not give to this client. */
+const copyWithheld: ErrorInfo = {
+  code: 'NO_LEADER',
+  message:
+    'this server has no leader, so it cannot check permissions for a backup: use the secret ' +
+    '(--secret-file) or the user root, if the cluster has them; or stop this server, and run ' +
+    '"quorate snapshot save FILE --data DATA_DIR" on its machine',
+};
+
 /** The codes of the denials that are written to the audit log, also for reads. */
 const auditedDenials = new Set(['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERMISSION_DENIED']);
 
@@ -99,6 +109,9 @@ export interface Admission {
   readonly data: 'none' | 'stale' | 'local' | 'current';
   /** True if the server must catch up even where the local permissions allow the request. */
   readonly mustCatchUp: boolean;
+  /** True if the request asks for a backup of this server's copy, for which no leader is needed.
+   * @default false */
+  readonly savesCopy?: boolean;
   /** True if the handler itself rejects what is not allowed, for each part of the request. */
   readonly checksItself: boolean;
   /** Called if the request must wait. @returns the callback that runs `decide`, in a turn and with
@@ -191,7 +204,8 @@ export class Authorizer {
     const { principal, operation, data } = request;
     if (isAllowedLocally(request)) return begin(this.decide(principal, operation, null));
     const decide: Resume = (error) => {
-      const denial = request.checksItself ? null : (error ?? principal.denial(request.need));
+      const obstacle = this.#obstacleOf(request, error);
+      const denial = request.checksItself ? null : (obstacle ?? principal.denial(request.need));
       begin(this.decide(principal, operation, denial));
     };
     // A stale read must not wait for an election. If the server cannot know the permissions, the
@@ -201,6 +215,13 @@ export class Authorizer {
     if (isLeaderless && data === 'stale' && !local.hasCaughtUp) decide(permissionsUnknown);
     else if (isLeaderless && data !== 'none' && principal.isCutOff) decide(permissionsOutdated);
     else local.catchUp(request.waitFor(decide));
+  }
+
+  /** What keeps a request from being checked by the local permissions; null: nothing.
+   * @param error why this server could not catch up; null: it has */
+  #obstacleOf({ principal, savesCopy }: Admission, error: ErrorInfo | null): ErrorInfo | null {
+    if (error === null || !savesCopy || this.replica.leaderless() === null) return error;
+    return principal.maySaveCopy ? null : copyWithheld;
   }
 
   /**
@@ -300,6 +321,20 @@ export class Principal {
   get isCutOff(): boolean {
     if (!this.#authorizer.local.isCutOff || !this.isChecked) return false;
     return this.#validateToken() !== null || this.caller.name !== root;
+  }
+
+  /**
+   * Whether the permissions of a server that cannot catch up are enough to decide on a backup for
+   * this client. That holds if no change that the server has missed could keep its data from the
+   * client: for the user root, and, while authentication is off, for a client that is served without
+   * credentials. Such a client could join as a server, or has an account that the operator trusts.
+   * A certificate is not enough, because it may have been made for a limited user since.
+   */
+  get maySaveCopy(): boolean {
+    const { knowsPermissions, hasUsers } = this.#authorizer;
+    if (!knowsPermissions) return false;
+    if (hasUsers) return this.#validateToken() === null && this.caller.name === root;
+    return !this.#client.needsLogin && !this.#client.isCertified;
   }
 
   /** Checks a password, for protocols without tokens. No effect while authentication is off.

@@ -13,7 +13,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { ClientPath } from '../../proto/client/client-path.ts';
 import type { Outcome, ReplicaApi } from '../../replica/api.ts';
-import type { Caller } from '../../state/commands/auth-commands.ts';
+import { type Caller, root } from '../../state/commands/auth-commands.ts';
 import { compareBytes } from '../../state/commands/byte-order.ts';
 import type { LocalState } from '../common/local-state.ts';
 
@@ -145,7 +145,7 @@ export class Logins {
     const replica = this.#replica;
     const done = (value: LoginResult): void => answer({ ok: true, value });
     const userNow = () => replica.auth?.state.users.get(attempt.name);
-    this.#local.catchUp((error) => {
+    this.#catchUpFor(login.name, (error) => {
       if (error !== null) return answer({ ok: false, error });
       const { key } = this;
       if (key === null) return done({ error: 'off' });
@@ -163,6 +163,16 @@ export class Logins {
         done({ token: this.options.sign({ username: attempt.name, exp, ...origin }, key) });
       });
     });
+  }
+
+  /** Catches up before a login. In a long outage, the user root logs in by the local state, because
+   * etcdctl and the console need a token to save a backup. If root's password has changed since,
+   * no server that knows of the change accepts that token. */
+  #catchUpFor(name: string, answer: (error: ErrorInfo | null) => void): void {
+    const replica = this.#replica;
+    const isLost = this.#local.isCutOff && replica.leaderless() !== null;
+    if (name === root && isLost && this.key !== null && !replica.isAuthPending()) answer(null);
+    else this.#local.catchUp(answer);
   }
 
   /** Whether a token claims to come from a server that had applied more of the log than this server

@@ -30,7 +30,7 @@ export class LocalState {
   readonly #session: ServerSession;
   readonly #clock: Clock;
   /** False until the first linearizable read has succeeded. A restarted server begins with an older
-   * state, and applies the rest of its log only when it has a leader. */
+   * state, and applies the end of its log only when it has a leader. */
   #hasCaughtUp = false;
   /** The value of `ReplicaApi.longOutages` when the last successful catching up began. */
   #outagesSeen = 0;

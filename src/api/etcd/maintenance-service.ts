@@ -27,7 +27,7 @@ import { replyOf } from '../common/api.ts';
 import type { Call } from '../grpc/methods.ts';
 import { isLearner, memberWith } from './cluster-service.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
-import { etcdErrors } from './etcd-errors.ts';
+import { etcdError, etcdErrors } from './etcd-errors.ts';
 import { etcdMinorVersion, etcdVersion } from './etcd-version.ts';
 import { leftOutOf } from './files/etcd-file.ts';
 import { listedMembers } from './listed-members.ts';
@@ -98,6 +98,7 @@ export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDe
 
     snapshot: {
       rule: 'root',
+      savesCopy: () => true,
       handle: (_request, call) => sendSnapshot(context, longCalls, call),
     },
 
@@ -215,6 +216,8 @@ function sendSnapshot(context: EtcdContext, calls: LongCalls, call: Call<Snapsho
       call.send({ blob: bytes, remaining_bytes: remaining, version: etcdMinorVersion });
     });
   };
-  if (context.local.isCurrent || context.replica.leaderless() !== null) send();
-  else context.whenCurrent(call, send);
+  const { local, replica } = context;
+  if (local.isCurrent) send();
+  else if (replica.leaderless() === null) context.whenCurrent(call, send);
+  else replica.afterReplay((error) => (error === null ? send() : call.fail(etcdError(error))));
 }

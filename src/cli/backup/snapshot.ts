@@ -186,9 +186,19 @@ export async function saverOf(
   const sent = await client.backup({ timeoutMillis: timeLimitOf(options), signal, consistency });
   // The status must be requested after the backup, so that it comes from the server that makes the
   // backup.
-  const { cluster, version, self } = await client.status(limits());
+  const { cluster, version, self, leader, lastIndex } = await client.status(limits());
+  if (leader === null && lastIndex > sent.offer.header.base.index) warnOfLogEnd(lastIndex);
   const from = { cluster, server: self.name, version };
   return (file, reported) => saveBackup(file, from, sent, reported);
+}
+
+/** Warns that a server without a leader has log entries which its backup lacks. They may have been
+ * acknowledged, and no other server may be left that has them. */
+function warnOfLogEnd(lastIndex: number): void {
+  warn(
+    `this server's log goes on to entry ${lastIndex}, but it cannot tell whether those last ` +
+      'writes were committed: to save them too, stop it, and use --data DATA_DIR',
+  );
 }
 
 /**

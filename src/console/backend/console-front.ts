@@ -305,9 +305,12 @@ export class ConsoleFront implements Front {
         },
       },
       // Unless the request is stale, `browsing` first brings this server's copy up to date.
-      saveBackup: browsing(deps, 'root', async (_, _view, call) => ({
-        ticket: await this.#backups.make(call),
-      })),
+      saveBackup: {
+        ...browsing(deps, 'root', async (_, _view, call) => ({
+          ticket: await this.#backups.make(call),
+        })),
+        savesCopy: ({ stale }) => stale,
+      },
       getBackupProgress: browsing(deps, 'user', () => ({ bytes: this.#backups.bytes })),
       subscribe: {
         rule: 'user',

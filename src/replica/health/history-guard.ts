@@ -76,6 +76,11 @@ export class HistoryGuard {
     this.#termStarts = starts;
   }
 
+  /** The last entry that this member knows to be committed, also from before its start. */
+  get committed(): CommittedHistory['committed'] {
+    return this.#committed;
+  }
+
   /** Whether the leader is known to have this member's committed entries, or cannot tell. A
    * snapshot must wait for that, because it replaces the whole log. */
   get trustsLeader(): boolean {

@@ -10,6 +10,8 @@ import type { ErrorInfo } from '../../base/errors.ts';
 import { leaseNotFound } from '../../base/lease-id.ts';
 import { leasesPerCommandMax, streamsListedMax } from '../../base/limits.ts';
 import type { Consistency, LeaseStatus } from '../../proto/client/client-messages.ts';
+import type { RaftCore } from '../../raft/core.ts';
+import { noMember } from '../../raft/types.ts';
 import type { RangeOp, TxnOp } from '../../state/commands/key-commands.ts';
 import type { Machine } from '../../state/machine.ts';
 import type { KeysRead, Outcome, ReplicaApi } from '../api.ts';
@@ -25,6 +27,7 @@ import type { RecordReader } from './record-reader.ts';
 interface Member {
   readonly stopped: ErrorInfo | null;
   readonly isBehindJoin: boolean;
+  readonly core: Pick<RaftCore, 'status'>;
   readonly machine: Machine;
   readonly reads: Reads;
   readonly records: RecordReader;
@@ -167,13 +170,17 @@ function outcomeOf(result: KeyResult | ErrorInfo, revision: number): Outcome<Key
 
 function otherReads(
   deps: PacedDeps,
-): Pick<ReplicaApi, 'whenApplied' | 'readState' | 'lease' | 'leases' | 'backup' | 'readLog'> {
+): Pick<
+  ReplicaApi,
+  'whenApplied' | 'afterReplay' | 'readState' | 'lease' | 'leases' | 'backup' | 'readLog'
+> {
   return {
     whenApplied: (index, answer) => {
       const serving = deps.serving();
       if (serving.ok) serving.value.reads.whenApplied(index, answer);
       else answer(serving.error);
     },
+    afterReplay: (answer) => afterReplay(deps, answer),
     readState: (answer, isWanted) =>
       pacedRead(deps, 'linearizable', { answer, isWanted }, ({ machine }) => ({
         ok: true,
@@ -195,12 +202,15 @@ function otherReads(
         return { ok: true, value: { leases, more } };
       }),
     backup: (asked, consistency, answer) => {
+      const ask = (freshness: Consistency): void =>
+        behindBarrier(deps, freshness, answer, ({ snapshots }) =>
+          snapshots.backups.ask(asked, answer),
+        );
       // Only the first request of a backup needs the requested consistency, because the content is
       // fixed when the backup begins.
-      const freshness = asked.after === null ? consistency : 'stale';
-      behindBarrier(deps, freshness, answer, ({ snapshots }) =>
-        snapshots.backups.ask(asked, answer),
-      );
+      if (asked.after !== null) ask('stale');
+      else if (consistency === 'stale') afterReplay(deps, () => ask('stale'));
+      else ask(consistency);
     },
     readLog: (from, answer, isWanted) =>
       behindBarrier(deps, 'linearizable', answer, (member) =>
@@ -209,6 +219,22 @@ function otherReads(
         }),
       ),
   };
+}
+
+/** `ReplicaApi.afterReplay`. @param before the applied index when the last wait began */
+function afterReplay(
+  deps: LocalReadsDeps,
+  answer: (error: ErrorInfo | null) => void,
+  before = -1,
+): void {
+  const serving = deps.serving();
+  if (!serving.ok) return answer(serving.error);
+  const { core, machine, reads } = serving.value;
+  const { appliedIndex } = machine;
+  const { commit, leader } = core.status();
+  // With a leader, the commit index may rise for ever. With a full disk, nothing may be applied.
+  if (appliedIndex >= commit || leader !== noMember || appliedIndex === before) return answer(null);
+  reads.whenApplied(commit, () => afterReplay(deps, answer, appliedIndex));
 }
 
 /** Runs a read that builds a list, spread with other such reads over turns of the event loop.

@@ -91,7 +91,9 @@ test('a server that restarts alone shows no data, and no metrics if its log says
     cpSync(store, olderStore, { recursive: true });
     await together((stage) => stage.change({ kind: 'enable' }));
     assert.is(await alone(), 'status');
-    // A clean stop writes a checkpoint. After a crash, the change may be only in the log.
+    // A clean stop writes a checkpoint and the notes. After a crash, the change may be only in the
+    // log.
+    rmSync(join(directory, 's0', 'member-notes.json'));
     rmSync(store, { recursive: true });
     renameSync(olderStore, store);
     assert.is(await alone(), 'status');

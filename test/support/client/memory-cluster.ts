@@ -402,6 +402,7 @@ export class MemoryCluster implements ClientDialer {
       get appliedIndex() {
         return appliedIndex();
       },
+      afterReplay: (answer) => answer(null),
       whenApplied: (index, answer) => {
         const message = `${address} has not applied ${index}`;
         const error: ErrorInfo | null =

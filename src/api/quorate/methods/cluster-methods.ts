@@ -98,6 +98,7 @@ function backupMethods(replica: Backend['replica']) {
   return {
     backup: {
       rule: 'root',
+      savesCopy: ({ stale }) => stale === true,
       reads: manyRows,
       handle: (request, call) => {
         const answer = orFail(call, (frame: Uint8Array) => call.reply({ frame }));

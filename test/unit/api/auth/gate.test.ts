@@ -5,7 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Authorizer, type Credentials, Principal } from '../../../../src/api/auth/authorizer.ts';
+import {
+  type Admission,
+  Authorizer,
+  type Credentials,
+  Principal,
+} from '../../../../src/api/auth/authorizer.ts';
 import { serviceOf } from '../../../../src/api/auth/guarded-calls.ts';
 import { LocalState } from '../../../../src/api/common/local-state.ts';
 import { ServerSession } from '../../../../src/api/common/server-session.ts';
@@ -86,10 +91,10 @@ class Cluster {
     );
   }
 
-  /** Logs ann in. @param meanwhile runs while her password is checked */
-  token(authorizer: Authorizer, meanwhile = (): void => undefined): string {
+  /** Logs a user in. @param meanwhile runs while the password is checked */
+  token(authorizer: Authorizer, meanwhile = (): void => undefined, name = 'ann'): string {
     let result = '';
-    authorizer.logins.logIn({ name: 'ann', password: 'old' }, here, (outcome) => {
+    authorizer.logins.logIn({ name, password: 'old' }, here, (outcome) => {
       if (outcome.ok) result = 'token' in outcome.value ? outcome.value.token : outcome.value.error;
     });
     meanwhile();
@@ -119,6 +124,72 @@ test('a server that has just started does not take authentication for off', () =
   const cluster = new Cluster();
   cluster.log.push(enable);
   assert.is(admitted(cluster.server()), 'UNAUTHENTICATED');
+});
+
+/** A server that has restarted with this log, and has had no leader for long. */
+function survivorOf(cluster: Cluster, isAuthPending = false): Authorizer {
+  const authorizer = cluster.server();
+  const { replica } = authorizer;
+  replica.readKeys({} as never, 'stale', () => {});
+  const error = { code: 'NO_LEADER', message: 'no leader' } as const;
+  Object.assign(replica, {
+    longOutages: 1,
+    leaderless: () => ({ millis: 20_000, lastLeader: null }),
+    isAuthPending: () => isAuthPending,
+    readKeys: (_op, _consistency, answer) => answer({ ok: false, error }),
+  } satisfies Partial<ReplicaApi>);
+  return authorizer;
+}
+
+/** Whether a request that needs the role root may begin. */
+function begins(authorizer: Authorizer, credentials: Credentials, request: Partial<Admission>) {
+  const principal = new Principal(authorizer, 'etcd', credentials);
+  const asked = { principal, operation: 'Snapshot', need: () => 'root' as const };
+  const usual = { data: 'stale', mustCatchUp: false, checksItself: false } as const;
+  let rejection: unknown = 'no answer';
+  authorizer.admit({ ...asked, ...usual, waitFor: (decide) => decide, ...request }, (error) => {
+    rejection = error;
+  });
+  return rejection === null;
+}
+
+test('a survivor gives its backup only to clients that no missed change could limit', () => {
+  const certified = (certifiedName: string) => ({ isCertified: true, certifiedName });
+  const rows = [
+    ['off', {}, true],
+    ['off', { needsLogin: true }, false],
+    ['off', certified('ann'), false],
+    ['pending', {}, false],
+    ['pending', certified('root'), false],
+    ['on', {}, false],
+    ['on', certified('root'), true],
+    ['on', certified('ann'), false],
+  ] as const;
+  for (const [authentication, client, expected] of rows) {
+    const cluster = new Cluster();
+    cluster.log.push(grant);
+    if (authentication === 'on') cluster.log.push(enable);
+    const survivor = survivorOf(cluster, authentication === 'pending');
+    const credentials = { token: undefined, client: { ...here, ...client } };
+    for (const data of ['stale', 'current'] as const) {
+      const what = `${authentication} ${JSON.stringify(client)} ${data}`;
+      assert.is(begins(survivor, credentials, { data, savesCopy: true }), expected, what);
+      assert.not.ok(begins(survivor, credentials, { data }), `${what}: no backup`);
+    }
+  }
+});
+
+test('in a long outage only root gets a token, which a newer password makes void', () => {
+  const cluster = new Cluster();
+  cluster.log[0] = { kind: 'addUser', user: 'root', hash: 'old' };
+  cluster.log.push(grant, enable);
+  const [survivor, uncertain] = [survivorOf(cluster), survivorOf(cluster, true)];
+  assert.is(cluster.token(survivor), '');
+  assert.is(cluster.token(uncertain, undefined, 'root'), '');
+  const token = cluster.token(survivor, undefined, 'root');
+  assert.ok(begins(survivor, { token, client: here }, { savesCopy: true }));
+  cluster.log.push({ kind: 'setPassword', user: 'root', hash: 'new' });
+  assert.is(admitted(cluster.server(), token), 'LOGIN_EXPIRED');
 });
 
 /** Makes calls in a batch. @returns what has reached the replica, and the errors */

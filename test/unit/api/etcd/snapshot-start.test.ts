@@ -11,7 +11,7 @@ import type { UnaryMethod } from '../../../../src/api/grpc/methods.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { Bench } from '../../../support/state/fixtures.ts';
 
-/** The revisions of the snapshots that are taken. The server has 1, and the cluster has 2. */
+/** The revisions of the snapshots that are taken. The server has 1, its log 2, the cluster 3. */
 function taken(leaderless: object | null): readonly number[] {
   const revisions: number[] = [];
   const { streams, znodes } = new Bench().machine;
@@ -20,11 +20,17 @@ function taken(leaderless: object | null): readonly number[] {
   const context = {
     state,
     clock: new FakeClock(),
-    replica: { leaderless: () => leaderless },
+    replica: {
+      leaderless: () => leaderless,
+      afterReplay: (answer: (error: null) => void) => {
+        state.revision = 2;
+        answer(null);
+      },
+    },
     local: { isCurrent: false },
     options: { storage: { snapshot } },
     whenCurrent: (_call: object, done: () => void) => {
-      state.revision = 2;
+      state.revision = 3;
       done();
     },
   };
@@ -34,8 +40,8 @@ function taken(leaderless: object | null): readonly number[] {
   return revisions;
 }
 
-test('it catches up first, unless there is no leader', () => {
-  assert.equal([taken(null), taken({ millis: 5000 })], [[2], [1]]);
+test('it catches up first, or applies its own log if there is no leader', () => {
+  assert.equal([taken(null), taken({ millis: 5000 })], [[3], [2]]);
 });
 
 test('it fails if the file would lack a stream or a znode', () => {
