@@ -180,7 +180,7 @@ export class RaftCore {
       case 'probe':
         return onProbe(state);
       case 'transfer':
-        return onTransfer(state, input.ref, input.to);
+        return onTransfer(state, input.ref, input.to, input.isForced);
       case 'persisted':
         return this.#persisted(input.index, input.term);
       case 'applied':

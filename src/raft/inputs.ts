@@ -48,8 +48,14 @@ export type Input =
     }
   /** Makes a leader append a no-op. Whoever stores that entry has been running since. */
   | { readonly type: 'probe' }
-  /** Requests a transfer of leadership to `to` (`noMember`: to the best voter). */
-  | { readonly type: 'transfer'; readonly ref: number; readonly to: MemberId }
+  /** Requests a transfer of leadership to `to` (`noMember`: to the best voter). With `isForced`, a
+   * target that does not catch up in time campaigns without the entries that are not committed. */
+  | {
+      readonly type: 'transfer';
+      readonly ref: number;
+      readonly to: MemberId;
+      readonly isForced?: boolean;
+    }
   /** All `persist` effects up to the one that ended at (index, term) are on disk. For a persist
    * without entries: the last index and its term at that time. */
   | { readonly type: 'persisted'; readonly index: Index; readonly term: Term }

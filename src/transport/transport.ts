@@ -148,6 +148,9 @@ export interface Transport {
    * not resolve. */
   resolve(address: string): Promise<readonly string[]>;
   isLinked(peer: PeerId): boolean;
+  /** Whether data from `peer` has lately stopped again and again, although the peer ran. The peer
+   * may not know that. Small frames may still pass, and the link is mostly up. */
+  isStalling(peer: PeerId): boolean;
   /** The latest round-trip time to `peer`, milliseconds; 0 without a link or a measurement. */
   roundTripMillis(peer: PeerId): number;
   /** The shortest of the last few round trips to `peer`, which has least of the delays of busy

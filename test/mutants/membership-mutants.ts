@@ -339,4 +339,15 @@ export const membershipMutants: readonly Mutant[] = [
     killer: { file: 'unit/state/cluster/members.test.ts', test: 'who may come back by itself' },
     why: 'a server that an operator removed joins again, because of a word in its name',
   },
+  {
+    name: 'leader-with-stalling-links-stays',
+    file: 'src/cluster/membership/planner/leadership.ts',
+    from: "['has links that stall', causesStalls],",
+    to: '',
+    killer: {
+      file: 'sim/scenarios/stalling-links.long.test.ts',
+      test: 'large packets that vanish',
+    },
+    why: 'with a wrong MTU at the leader, no large write ever succeeds',
+  },
 ];

@@ -111,7 +111,7 @@ export class SelfReport {
     if (replica === null) return;
     this.#sampleDisk(replica);
     const { gossip, backups, settings } = this.#deps;
-    const { majorityMillis, unlinkedVoters, unlinked } = replica.roundTrips.links();
+    const { majorityMillis, unlinkedVoters, unlinked, stalled } = replica.roundTrips.links();
     // A link counts as missing only at the second sample, because a new voter is still dialling.
     this.#unlinked = unlinked.filter((id) => this.#lacked.includes(id)).slice(0, unlinkedMax);
     this.#lacked = unlinked;
@@ -129,6 +129,7 @@ export class SelfReport {
       majorityMillis: this.#majorityMillis,
       unlinkedVoters,
       unlinked: this.#unlinked,
+      stalled: stalled.length > 0 ? stalled.slice(0, unlinkedMax) : undefined,
       ...replica.fullMembers.sample(),
       ...backups?.(),
       ...(settings !== undefined && { settings }),

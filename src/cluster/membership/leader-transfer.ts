@@ -52,13 +52,14 @@ export class LeaderTransfer {
   }
 
   /** Starts a transfer of the leadership to member `to`. `answer` is called once another server
-   * leads, or the transfer has failed. */
-  begin(to: MemberId, answer: Answer<string>): void {
+   * leads, or the transfer has failed.
+   * @param isForced whether the transfer may drop entries that are not committed */
+  begin(to: MemberId, answer: Answer<string>, isForced = false): void {
     if (this.#open !== null) return answer({ ok: false, error: underWay });
     const { clock, refs, driver } = this.#deps;
     const ref = refs.next();
     this.#open = { ref, answer, deadline: clock.monotonicMillis() + transferMillisMax };
-    driver.input({ type: 'transfer', ref, to });
+    driver.input({ type: 'transfer', ref, to, ...(isForced && { isForced }) });
   }
 
   /** Forgets earlier failures and the backoff. Called when this server is elected. */

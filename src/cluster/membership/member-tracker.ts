@@ -10,9 +10,10 @@
 
 import type { Log } from '../../base/log.ts';
 import type { CoreStatus } from '../../raft/core.ts';
-import type { Index, MemberId } from '../../raft/types.ts';
+import type { Index, MemberId, MemberInfo } from '../../raft/types.ts';
 import type { MemberRecord } from '../../transport/messages/member-record.ts';
 import { RecentEvents } from '../gossip/recent-events.ts';
+import { stallingLinks } from '../gossip/stalling-links.ts';
 import {
   goneWord,
   isDead,
@@ -72,6 +73,7 @@ interface Observation {
   awaited: Index;
   behindForMillis: number;
   unlinkedForMillis: number;
+  stallsWith: readonly MemberId[];
   /** Whether the member is dead or unhealthy, and this failure has already been counted. */
   isFailing: boolean;
 }
@@ -86,6 +88,7 @@ const unseen: Readonly<Observation> = {
   awaited: 0,
   behindForMillis: 0,
   unlinkedForMillis: 0,
+  stallsWith: [],
   isFailing: false,
 };
 
@@ -143,6 +146,18 @@ export class MemberTracker {
     const isMember = (id: MemberId): boolean => id === this.#self || status.progress.has(id);
     for (const id of this.#seen.keys()) if (!isMember(id)) this.#seen.delete(id);
     this.#failures.keep(isMember);
+    this.#observeStalls(members);
+  }
+
+  #observeStalls(members: readonly MemberInfo[]): void {
+    const links = stallingLinks(members, this.#deps.gossip);
+    for (const [id, seen] of this.#seen) {
+      const others = links.flatMap(([one, other]) =>
+        one.id === id ? other.id : other.id === id ? one.id : [],
+      );
+      seen.stallsWith =
+        others.length === 0 ? others : [...new Set([...seen.stallsWith, ...others])];
+    }
   }
 
   #advance(
@@ -204,6 +219,7 @@ export class MemberTracker {
         stalledForMillis: seen.stalledForMillis,
         behindForMillis: seen.behindForMillis,
         unlinkedForMillis: seen.unlinkedForMillis,
+        stallsWith: seen.stallsWith,
         crashesAgoMillis: gossip.crashesAgoMillis(peerId),
         failuresAgoMillis: this.#failures.agoMillis(id, nowMillis),
         report: gossip.record(peerId),

@@ -532,7 +532,7 @@ export class MembershipRunner implements MembershipChanges {
   }
 
   /** Carries out a leadership transfer that the planner has decided on. */
-  #handOver(status: CoreStatus, { to, reason }: WantedTransfer): void {
+  #handOver(status: CoreStatus, { to, reason, isForced }: WantedTransfer): void {
     const { driver, refs, log } = this.#deps;
     this.#probe = null;
     // A configuration entry without changes puts the reason into the membership history. The
@@ -541,10 +541,11 @@ export class MembershipRunner implements MembershipChanges {
     if (this.#transfer.failures === 0) {
       driver.change({ ref: refs.next(), expected: status.configurationIndex, reason, changes: [] });
     }
-    this.#transfer.begin(to, (outcome) => {
+    const report: Answer<string> = (outcome) => {
       if (outcome.ok) log.info({ to: this.nameOf(to), reason }, 'leadership transferred');
       else log.warn({ reason, error: outcome.error.message }, 'leadership not transferred');
-    });
+    };
+    this.#transfer.begin(to, report, isForced);
   }
 
   /** Answers a removal or a drain if it is done or impossible.

@@ -22,6 +22,7 @@ import { whyNoLeader } from '../../replica/leader-tracker.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.ts';
 import type { Roster } from '../gossip/roster.ts';
+import { stallingLinks } from '../gossip/stalling-links.ts';
 import type { HealthSource } from '../membership/member-tracker.ts';
 import type { ClusterReplica } from '../membership/membership-runner.ts';
 import { toleranceOf } from '../membership/planner/tolerance.ts';
@@ -115,7 +116,7 @@ function statusOfMember(own: ClusterReplica, sources: StatusSources): ObservedSt
     lastIndex: core.lastIndex,
     lastTerm: core.lastTerm,
     ...tolerances(core, members, sources.gossip),
-    ...missingLinks(members, sources.gossip),
+    ...missingLinks(members, configuration, sources.gossip),
     joint: core.votersOutgoing.length > 0,
     configurationIndex: core.configurationIndex,
     machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
@@ -141,11 +142,11 @@ function alarmOf({ alarm, states, snapshots, quota, retention }: ClusterReplica)
 }
 
 /** What a running member has found itself, for the verdict: what stops writes although there is a
- * leader with a majority, and all of its alarms. */
+ * leader with a majority, all of its alarms, and links that stall. */
 export function ownFindings(
   own: ClusterReplica,
-  { leader, members, self }: ObservedStatus,
-  gossip: RecordSource,
+  { leader, members, self, missingLinks = '' }: ObservedStatus,
+  gossip: StatusSources['gossip'],
 ): readonly Finding[] {
   const { alarm, states, snapshots, quota, retention, machine } = own;
   const alarms = [
@@ -161,8 +162,13 @@ export function ownFindings(
   const stoppage =
     self.role === 'leader' ? own.stoppage : gossip.record(leading?.peerId ?? '')?.stoppage;
   const outages = [stoppage ?? [], machine.alarms.length > 0 ? ('raised' as const) : []].flat();
+  // Raft works around a missing link, but keeps sending on one that stalls. So that is a fault.
+  const ends = stallingLinks(own.core.configuration.members, gossip).flat();
+  const stalling = [...new Set(ends.map(({ name }) => name))];
+  const ofLinks = findingOf('links', 'warning', ['a link stalls', missingLinks], stalling);
   return [
     ...outages.map((kind) => findingOf(kind, 'outage', outageTexts[kind])),
+    ...(stalling.length > 0 && missingLinks !== '' ? [ofLinks] : []),
     ...alarms.flatMap(([kind, summary, line]) =>
       line === null ? [] : findingOf(kind, 'alarm', [summary, line], [self.name]),
     ),
@@ -329,23 +335,41 @@ function tolerances(
   };
 }
 
-/** Explains a tolerance that is lower than the number of running voters suggests. */
+/** The most links that the status names, of each kind. */
+const namedLinksMax = 6;
+
+/** Names the links that stall, and those between voters that are missing. These explain a tolerance
+ * that is lower than the number of running voters suggests. */
 function missingLinks(
   members: readonly MemberStatus[],
-  gossip: RecordSource,
+  configuration: Configuration,
+  gossip: StatusSources['gossip'],
 ): Pick<ClusterStatus, 'missingLinks'> {
   const voters = members.filter(({ role, health }) => role === 'voter' && health === 'alive');
-  const lacks = ({ peerId }: MemberStatus, other: MemberStatus): boolean =>
-    (gossip.record(peerId)?.unlinked ?? []).includes(other.memberId);
-  const pairs = voters.flatMap((one, at) =>
+  const lists = (list: 'unlinked' | 'stalled', one: MemberStatus, other: MemberStatus): boolean =>
+    gossip.record(one.peerId)?.[list]?.includes(other.memberId) === true ||
+    gossip.record(other.peerId)?.[list]?.includes(one.memberId) === true;
+  const missing = voters.flatMap((one, at) =>
     voters
       .slice(at + 1)
-      .filter((other) => lacks(one, other) || lacks(other, one))
-      .map((other) => `${one.name} and ${other.name}`),
+      .filter((other) => lists('unlinked', one, other) && !lists('stalled', one, other))
+      .map((other) => [one, other] as const),
   );
-  if (pairs.length === 0) return {};
-  const todo = 'let every server reach the port of every other';
-  return { missingLinks: `there is no link between ${pairs.slice(0, 6).join(', or ')}: ${todo}` };
+  const named = (links: readonly (readonly { readonly name: string }[])[]): string[] =>
+    links.slice(0, namedLinksMax).map((ends) => ends.map(({ name }) => name).join(' and '));
+  const stalling = stallingLinks(configuration.members, gossip);
+  const lines: string[] = [];
+  if (stalling.length > 0) {
+    const between = named(stalling).join(', and between ');
+    const todo =
+      'large packets seem to get lost, so check the MTU of these hosts and their network';
+    lines.push(`data stalls again and again between ${between}: ${todo}`);
+  }
+  if (missing.length > 0) {
+    const todo = 'let every server reach the port of every other';
+    lines.push(`there is no link between ${named(missing).join(', or ')}: ${todo}`);
+  }
+  return lines.length === 0 ? {} : { missingLinks: lines.join('; ') };
 }
 
 /** What only the leader knows about the members. */

@@ -85,7 +85,10 @@ export function verdictOf(
     ...alarmOf(status, [...outages, ...own]),
     ...troublesOf(judged, status).filter((one) => one.members.length > 1 || !isTold(one)),
   ];
-  const findings = [...faults, ...risksOf(status, wallMillis), ...notesOf(status)];
+  const risks = risksOf(status, wallMillis).filter(
+    (risk) => !own.some(({ message }) => message === risk.message),
+  );
+  const findings = [...faults, ...risks, ...notesOf(status)];
   const writesWork = members.length > 0 && findings.every(({ severity }) => severity !== 'outage');
   const verdict = (level: Verdict['level'], rest: string): Verdict => {
     return { level, writesWork, summary: level + rest, findings };

@@ -14,7 +14,7 @@ import type { CoreState } from '../state.ts';
 import { type MemberId, noMember } from '../types.ts';
 
 /** Transfers leadership to `to`; `noMember`: to the best active voter. */
-export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
+export function onTransfer(state: CoreState, ref: number, to: MemberId, isForced = false): void {
   const { leading } = state;
   if (leading === null) {
     state.reject(ref, 'NOT_LEADER', 'only the leader can transfer the leadership');
@@ -31,7 +31,7 @@ export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
     state.reject(ref, 'CHANGE_REFUSED', message);
     return;
   }
-  leading.transfer = { ref, to: target, tick: state.now, reported: false };
+  leading.transfer = { ref, to: target, tick: state.now, isForced, reported: false };
   state.note('transfer begun', { to: target });
   maybeReport(state, leading, progress);
   if (!leading.transfer.reported) replicateNow(state, leading, progress);
@@ -49,12 +49,22 @@ export function maybeReport(state: CoreState, leading: Leading, progress: Progre
   sendTimeoutNow(state, transfer.to);
 }
 
-/** Gives up a transfer that takes too long; proposals are accepted again. */
+/**
+ * Gives up a transfer that takes too long; proposals are accepted again. A forced transfer first
+ * asks its target to campaign as it is, because a leader whose last entries reach nobody could never
+ * hand over. That is safe: the voters still elect only a candidate with all committed entries.
+ */
 export function tickTransfer(state: CoreState, leading: Leading): void {
   const { transfer } = leading;
   const { options, timeouts } = state;
   const ticksMax = options.transferTicksMax + 6 * timeouts.roundTripTicks;
   if (transfer === null || state.now - transfer.tick < ticksMax) return;
+  const match = leading.followers.get(transfer.to)?.match ?? 0;
+  if (transfer.isForced && !transfer.reported && match >= state.commit) {
+    leading.transfer = { ...transfer, tick: state.now, reported: true };
+    sendTimeoutNow(state, transfer.to);
+    return;
+  }
   leading.transfer = null;
   state.note('transfer given up', { to: transfer.to, reported: transfer.reported });
   state.reject(transfer.ref, 'TIMEOUT', 'the target did not take over in time');

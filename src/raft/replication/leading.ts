@@ -17,6 +17,8 @@ export interface Transfer {
   readonly ref: number;
   readonly to: MemberId;
   readonly tick: number;
+  /** True if the target may campaign without the entries that are not committed. */
+  readonly isForced: boolean;
   /** True once TimeoutNow was sent to the target of the transfer. */
   reported: boolean;
 }

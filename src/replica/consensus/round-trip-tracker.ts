@@ -27,11 +27,11 @@ export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
   readonly driver: Pick<Driver, 'input' | 'isNear' | 'holdsProposals'>;
   readonly transport: Pick<
     Transport,
-    'self' | 'isLinked' | 'roundTripMillis' | 'leastRoundTripMillis'
+    'self' | 'isLinked' | 'isStalling' | 'roundTripMillis' | 'leastRoundTripMillis'
   >;
 }
 
-/** How well a server reaches the voters. */
+/** How well a server reaches the voters. A link that stalls counts as missing. */
 export interface VoterLinks {
   /** The round trip to the nearest majority, milliseconds. Null: this server does not vote, or has
    * no links to a majority. */
@@ -41,13 +41,15 @@ export interface VoterLinks {
   /** The members to which this server has no link: the voters, and then the others from the newest
    * on. Empty if this server is no voter, because only voters link to all members. */
   readonly unlinked: readonly MemberId[];
+  /** The members whose links to this server stall, in the same order, also if it is no voter. */
+  readonly stalled: readonly MemberId[];
 }
 
 export class RoundTripTracker {
   readonly #tickMillis: number;
   readonly #deps: RoundTripTrackerDeps;
   #voters: readonly PeerId[] = [];
-  /** The other members, in the order of `VoterLinks.unlinked`; none if this server is no voter. */
+  /** The other members, in the order of `VoterLinks.unlinked`. */
   #others: readonly MemberInfo[] = [];
   #isVoter = false;
   #ticks = 0;
@@ -70,20 +72,30 @@ export class RoundTripTracker {
       if (!this.#voters.includes(peer)) this.#nearAt.delete(peer);
     }
     const learners = others.filter((member) => !votes(member)).reverse();
-    this.#others = this.#isVoter ? [...others.filter(votes), ...learners] : [];
+    this.#others = [...others.filter(votes), ...learners];
   }
 
   /** Measures how well this server reaches the voters now. */
   links(): VoterLinks {
     const { transport } = this.#deps;
+    const lacks = (peer: PeerId) =>
+      this.#isVoter && (!transport.isLinked(peer) || transport.isStalling(peer));
+    const idsOf = (applies: (peer: PeerId) => boolean) =>
+      this.#others.flatMap(({ id, peerId }) => (applies(peerId) ? id : []));
+    return {
+      majorityMillis: this.#majorityMillis(),
+      unlinkedVoters: this.#voters.filter(lacks).length,
+      unlinked: idsOf(lacks),
+      stalled: idsOf((peer) => transport.isStalling(peer)),
+    };
+  }
+
+  #majorityMillis(): number | null {
+    if (!this.#isVoter) return null;
+    const { transport } = this.#deps;
     const linked = this.#voters.filter((peer) => transport.isLinked(peer));
     const times = [0, ...linked.map((peer) => transport.roundTripMillis(peer))];
-    const ofMajority = times.sort((a, b) => a - b)[majority(this.#voters.length + 1) - 1];
-    return {
-      majorityMillis: this.#isVoter ? (ofMajority ?? null) : null,
-      unlinkedVoters: this.#isVoter ? this.#voters.length - linked.length : 0,
-      unlinked: this.#others.flatMap(({ id, peerId }) => (transport.isLinked(peerId) ? [] : id)),
-    };
+    return times.sort((a, b) => a - b)[majority(this.#voters.length + 1) - 1] ?? null;
   }
 
   /** Reports a changed round-trip time to the core, and decides whether proposals are batched. Call

@@ -86,6 +86,9 @@ export const memberRecord = v.object({
   /** The members to which the server has had no link for a second, the voters first. Empty unless
    * it votes. */
   unlinked: list(positive, unlinkedMax),
+  /** The members from which data stops again and again on its way to the server. A voter lists them
+   * as `unlinked` too. @default none */
+  stalled: v.optional(list(positive, unlinkedMax)),
   /** How late the server's event loop runs, milliseconds. */
   loopDelayMillis: cappedAt(loopDelayMillisMax),
   /** The server's estimate of its own health, as in Lifeguard: from 0 (healthy) to

@@ -50,9 +50,10 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
 /** Decodes the payload of a member record.
  * @throws WireError if it is malformed or exceeds a limit */
 export function decodeRecord(payload: Uint8Array): MemberRecord {
-  const { tags, ...rest } = decodeRare(message, payload);
+  const { tags, stalled, ...rest } = decodeRare(message, payload);
   const hasTags = Object.keys(tags).length > 0;
-  return validated(memberRecord, hasTags ? { ...rest, tags } : rest, message.name);
+  const record = { ...rest, ...(hasTags && { tags }), ...(stalled.length > 0 && { stalled }) };
+  return validated(memberRecord, record, message.name);
 }
 
 /** The bytes that a signature of `payload` covers. */

@@ -41,6 +41,8 @@ export type Packet =
 export interface EndEvents {
   packet(packet: Packet): void;
   /** Called once, when this end notices that the connection has ended. */
+  /** Called before `closed`, if only the large frames of a running peer have stopped. */
+  stalled?(timeoutMillis: number): void;
   closed(reason: string): void;
 }
 

@@ -81,7 +81,10 @@ const publicationsLostEvery = 10;
 export type DialDone = (end: ConnectionEnd | null, reason: string) => void;
 
 /** How long each kind of connection survives silence, milliseconds. */
-const silenceMillis = { peer: 1000, client: 15_000 } as const;
+const silenceMillis = { peer: 1000, bulk: 5000, client: 15_000 } as const;
+
+/** The most bytes that pass a link which loses large packets. */
+const packetBytesMax = 1400;
 
 /** The simulated network. */
 export class Network {
@@ -113,6 +116,10 @@ export class Network {
   readonly #announcers = new Set<Announcer>();
   /** The hosts of clients whose streams of our own API have a limited rate. */
   readonly lines = new Map<number, Line>();
+  /** Whether packets above the usual MTU vanish on a link, in one direction. */
+  losesLargePackets: (from: number, to: number) => boolean = () => false;
+  /** The ends whose connection for large frames waits for a packet that never arrives. */
+  readonly #choked = new WeakSet<ConnectionEnd>();
   /** Called for every packet that a host sends. */
   onSent: ((host: number, packet: Packet) => void) | null = null;
 
@@ -289,6 +296,7 @@ export class Network {
     if (!from.isOpen) return;
     this.onSent?.(from.host, packet);
     from.process.spend('packet');
+    if (this.#chokes(from, packet)) return;
     if (isApart(packet)) return this.#transmitApart(from, packet);
     const arrival = this.#scheduler.nowMillis + this.#travel(from);
     const isBulk = packet.kind === 'frames' && isBulkChannel(packet.channel);
@@ -301,6 +309,23 @@ export class Network {
     const to = from.other;
     const at = isBulk ? from.lastBulkMillis : from.lastArrivalMillis;
     this.#scheduler.at(at, to.process, () => this.#arrive(from, to, packet));
+  }
+
+  /** Whether a packet is too large for its link, or waits behind one that is. The receiver then
+   * gives the connection up, as the real transport does. */
+  #chokes(from: ConnectionEnd, packet: Packet): boolean {
+    if (packet.kind !== 'frames' || !isBulkChannel(packet.channel)) return false;
+    if (this.#choked.has(from)) return true;
+    const to = from.other;
+    if (packet.bytes <= packetBytesMax || !this.losesLargePackets(from.host, to.host)) return false;
+    this.#choked.add(from);
+    // The silence begins with the last keepalive, up to a second earlier.
+    const at = this.#scheduler.nowMillis + silenceMillis.bulk - this.#gossipRng.below(1000);
+    this.#scheduler.at(at, to.process, () => {
+      if (to.isOpen) to.events.stalled?.(silenceMillis.bulk);
+      this.#giveUp(to, 'stalled');
+    });
+    return true;
   }
 
   /** Uses the line of a client for this many bytes from an end.

@@ -35,6 +35,9 @@ export interface PeerEndOwner {
   copies(peer: PeerId): CopyDetector;
   /** Called when a publication arrives. */
   published(number: number, content: Uint8Array): void;
+  /** As in `PeerConnectionDeps` of the real transport. */
+  stalled(peer: PeerId, timeoutMillis: number): void;
+  received(peer: PeerId, bytes: number): void;
   up(end: PeerEnd): void;
   ended(end: PeerEnd, reason: string): void;
 }
@@ -187,6 +190,7 @@ export class PeerEnd implements EndEvents, RunConnection {
     switch (packet.kind) {
       case 'frames':
         this.#delivered(packet);
+        this.#owner.received(this.peer, packet.bytes);
         // Frames arrive after the handshake, so this side is up.
         if (packet.channel !== 'client') handlers.frames(this.peer, packet.channel, packet.frames);
         return;
@@ -227,6 +231,10 @@ export class PeerEnd implements EndEvents, RunConnection {
         handlers.rejected(this.peer, this.isDialler ? this.address : null, packet.reason);
         return this.#over(`rejected: ${packet.reason}`);
     }
+  }
+
+  stalled(timeoutMillis: number): void {
+    this.#owner.stalled(this.peer, timeoutMillis);
   }
 
   closed(reason: string): void {

@@ -8,6 +8,7 @@ import type { Timer } from '../../../src/base/clock.ts';
 import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.ts';
+import { StallCounter } from '../../../src/transport/libp2p/connections/stall-counter.ts';
 import {
   canConnect,
   type Greeting,
@@ -94,6 +95,7 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
   readonly #kept = new Map<PeerId, Kept>();
   readonly #links = new Map<PeerId, PeerEnd[]>();
   readonly #copies = new Map<PeerId, CopyDetector>();
+  readonly #stalls = new Map<PeerId, StallCounter>();
   readonly #probes = new Map<PeerEnd, Probe>();
   /** All open ends, including those still in the handshake. */
   readonly #ends = new Set<PeerEnd>();
@@ -269,6 +271,19 @@ export class SimTransport implements Transport, Listener, PeerEndOwner, Announce
 
   isLinked(peer: PeerId): boolean {
     return this.#links.has(peer);
+  }
+
+  isStalling(peer: PeerId): boolean {
+    return this.#stalls.get(peer)?.isStalling(this.process.monotonicMillis()) === true;
+  }
+
+  stalled(peer: PeerId, timeoutMillis: number): void {
+    const stalls = this.#stalls.getOrInsertComputed(peer, () => new StallCounter());
+    stalls.stalled(this.process.monotonicMillis(), timeoutMillis);
+  }
+
+  received(peer: PeerId, bytes: number): void {
+    this.#stalls.get(peer)?.received(bytes);
   }
 
   roundTripMillis(peer: PeerId): number {

@@ -210,7 +210,8 @@ export class RandomWorld implements Watcher {
         if (this.#faults.snapshots) server.takeSnapshot();
         return;
       case 4:
-        if (this.#rng.below(3) === 0) server.step({ type: 'transfer', ref, to: 0 });
+        if (this.#rng.below(3) > 0) return;
+        server.step({ type: 'transfer', ref, to: 0, isForced: ref % 2 === 0 });
         return;
       case 5:
         if (this.#rng.below(3) === 0) this.#change(server, ref);

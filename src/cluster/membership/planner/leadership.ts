@@ -37,6 +37,7 @@ const obstacles: readonly (readonly [string, Test])[] = [
   ['has a starved CPU or bad links', isOverloaded],
   ['has a slow disk', isSlow],
   ['has a damaged disk', isDamaged],
+  ['has links that stall', causesStalls],
   ['is drained', isDrained],
   ['does not store entries in time', isLagging],
   ['has a full disk', (input, id) => reportOf(input, id)?.disk === 'full'],
@@ -70,6 +71,20 @@ function isMarked(input: PlannerInput, id: MemberId): boolean {
 
 function isDamaged(input: PlannerInput, id: MemberId): boolean {
   return reportOf(input, id)?.disk === 'failed';
+}
+
+/**
+ * Whether a member may be the cause of a link that stalls. One link does not show which end is at
+ * fault, so both count, and the leader hands over. If the next leader's link to the same member
+ * stalls too, that member has more such links, and the leadership stays.
+ */
+function causesStalls({ members }: PlannerInput, id: MemberId): boolean {
+  const stallsOf = (member: MemberId) => members.get(member)?.stallsWith ?? [];
+  return stallsOf(id).some((other) => {
+    const theirs = stallsOf(other);
+    // The member's list may be older than that of the other end, which has recovered or gone.
+    return theirs.includes(id) && theirs.length <= stallsOf(id).length;
+  });
 }
 
 /**
@@ -147,7 +162,8 @@ export function transferTo(input: PlannerInput, among: readonly MemberId[], why:
   }
   if (!input.mayTransfer) return rest('the last transfer of the leadership failed');
   const [from, next] = [nameOf(configuration, leader), nameOf(configuration, to)];
-  return { kind: 'transfer', to, reason: `${from} hands the leadership to ${next}: ${why}` };
+  const reason = `${from} hands the leadership to ${next}: ${why}`;
+  return { kind: 'transfer', to, reason, ...(causesStalls(input, leader) && { isForced: true }) };
 }
 
 /** Plans a leadership transfer if the leader should not lead and another voter is fitter. Null:

@@ -35,6 +35,7 @@ export type MemberReport = Pick<
   | 'majorityMillis'
   | 'unlinkedVoters'
   | 'unlinked'
+  | 'stalled'
   | 'leavesOnStop'
 >;
 
@@ -55,6 +56,9 @@ export interface MemberView extends GossipStatus {
   readonly behindForMillis: number;
   /** For how long the member has reported a missing link to a member that gossip has as alive. */
   readonly unlinkedForMillis: number;
+  /** The live members with which the member's links stall, whichever end reports it. They are kept
+   * for as long as any of its links stalls, because a link without large messages shows nothing. */
+  readonly stallsWith: readonly MemberId[];
   /** How long ago each of the member's last crashes was noticed. */
   readonly crashesAgoMillis: readonly number[];
   /** How long ago the member was found dead or unhealthy, or stopped leading, for each recent
@@ -114,6 +118,9 @@ export interface WantedTransfer {
   /** Why the leadership moves, one line with the evidence, for the log and `quorate members
    * history`. */
   readonly reason: string;
+  /** True if the leader's last entries may never reach the successor, which must then go on without
+   * those that are not committed. @default false */
+  readonly isForced?: true;
 }
 
 /** A plan to change nothing, with the rule that prevents a change. The rule's text contains no

@@ -12,10 +12,10 @@
  *     packet of a large frame delays nothing else. Both connections end together.
  *
  * Both sides send keepalives, and close a connection that is silent, but never before the election
- * timeout. That frees resources after a pulled cable or a stopped process. Time is counted in ticks
- * of the transport, each at most two intervals long. So after a pause of this process, data that
- * arrived meanwhile is read before a peer is declared dead. libp2p's own monitor takes such a pause
- * for silence of the peer, and opens a stream for each ping.
+ * timeout (silence.ts). That frees resources after a pulled cable or a stopped process. Time is
+ * counted in ticks of the transport, each at most two intervals long. So after a pause of this
+ * process, data that arrived meanwhile is read before a peer is declared dead. libp2p's own monitor
+ * takes such a pause for silence of the peer, and opens a stream for each ping.
  *
  * peer-link.ts chooses between two connections to one peer; dialler.ts decides which side dials.
  * Invariant: after `end()` or the close of the connection, the only event is one `ended`.
@@ -32,6 +32,7 @@ import { decodeHandshake, encodeHandshake } from '../../messages/handshake-codec
 import type { Signal } from '../../messages/signal-codec.ts';
 import { dialError } from '../../network/dial-error.ts';
 import type { Channel, Handshake, LinkPath, PeerId, TransportHandlers } from '../../transport.ts';
+import { socketOf } from '../patches/socket-below.ts';
 import { FrameReader } from '../streams/framing.ts';
 import { StreamWriter } from '../streams/stream-writer.ts';
 import {
@@ -44,6 +45,7 @@ import {
 } from '../transport-options.ts';
 import type { CopyDetector, RunConnection } from './copy-detector.ts';
 import { RoundTrip } from './round-trip.ts';
+import { Silence, silenceLimits } from './silence.ts';
 
 /** The longest reason for a rejection that is taken from a peer, bytes. Longer ones are cut. */
 const reasonBytesMax = 512;
@@ -63,18 +65,6 @@ const bulkPauseMillis = 250;
  * frames), keepalives show whether it still works, and keep it open in firewalls. */
 const keepaliveMillis = 1000;
 
-/** A connection is never closed for a silence shorter than this, milliseconds, however short the
- * election timeout is. */
-const silenceMillisMin = 1000;
-
-/** The second connection (for large frames) may be silent for this many times as long as the first.
- * With many bytes in flight, TCP may need seconds to resend a lost packet. */
-const bulkTimeoutFactor = 5;
-
-/** Round trips that are added to the time for which a connection may be silent. Resending a lost
- * packet takes one round trip, and the packet may be lost again. */
-const roundTripsLost = 3;
-
 /** What a connection needs of the transport. */
 export interface PeerConnectionDeps {
   readonly clock: Clock;
@@ -91,6 +81,11 @@ export interface PeerConnectionDeps {
   /** Reports the number of frames that were dropped or rejected because a channel's send queue was
    * full. */
   overflowed(channel: Channel, frames: number): void;
+  /** Reports the size of a piece of a stream that has arrived. */
+  received(bytes: number): void;
+  /** Called before `ended` if the connection had stalled (silence.ts).
+   * @param timeoutMillis how long it can take to notice a stall */
+  stalled(timeoutMillis: number): void;
   up(): void;
   /** Called when the second libp2p connection, which carries large frames, is open. */
   joined(second: Connection): void;
@@ -117,12 +112,7 @@ export class PeerConnection implements RunConnection {
   readonly #readers = new Map<FrameReader, Channel>();
   readonly #handshake = Promise.withResolvers<string | null>();
   readonly #roundTrip = new RoundTrip();
-  /** The age of this connection, milliseconds. It is the sum of the transport's ticks, so it leaves
-   * out long pauses of this process. */
-  #ageMillis = 0;
-  /** When bytes last arrived on the first and on the second libp2p connection, as a value of
-   * `#ageMillis`, rounded up to the next tick. */
-  readonly #receivedAt = { first: tickMillis, second: Number.POSITIVE_INFINITY };
+  readonly #silence = new Silence();
   #keepaliveAt = 0;
   /** How long the first libp2p connection has been up without the second, milliseconds. */
   #withoutBulkMillis = 0;
@@ -188,7 +178,7 @@ export class PeerConnection implements RunConnection {
 
   /** True if nothing has arrived on the first libp2p connection for two ticks of the transport. */
   get isSilent(): boolean {
-    return this.#ageMillis - this.#receivedAt.first >= 2 * tickMillis;
+    return this.#silence.isFirstSilent;
   }
 
   /** True if no frame waits to be written to the socket. */
@@ -291,9 +281,10 @@ export class PeerConnection implements RunConnection {
   tick(elapsedMillis: number): void {
     if (this.#ended) return;
     const { handshakeMillisMax, dialMillisMax, electionTimeoutMillis } = this.#deps.options;
-    this.#ageMillis += elapsedMillis;
-    const age = this.#ageMillis;
-    if (!this.isUp && age >= handshakeMillisMax) return this.end('no handshake came in time');
+    this.#silence.tick(elapsedMillis, this.#bulk && socketOf(this.#bulk).bytesRead);
+    if (!this.isUp && this.#silence.ageMillis >= handshakeMillisMax) {
+      return this.end('no handshake came in time');
+    }
     // Log entries travel only on the second connection. If that never opened, heartbeats on the
     // first would keep the link looking healthy while no entry arrives.
     if (this.isUp && this.#bulk === null) this.#withoutBulkMillis += elapsedMillis;
@@ -301,12 +292,9 @@ export class PeerConnection implements RunConnection {
       return this.end('its second connection did not open in time');
     }
     this.#sendDueKeepalives();
-    const silenceMillisMax =
-      Math.max(silenceMillisMin, electionTimeoutMillis) + roundTripsLost * this.#roundTrip.millis;
-    const isSilent =
-      age - this.#receivedAt.first >= silenceMillisMax ||
-      age - this.#receivedAt.second >= bulkTimeoutFactor * silenceMillisMax;
-    if (isSilent && this.isUp) return this.end(`nothing was heard for ${silenceMillisMax} ms`);
+    if (this.isUp && this.#silence.exceeds(this.#silenceLimits)) {
+      return this.end('nothing was heard in time');
+    }
     for (const [reader, channel] of this.#readers) {
       if (!reader.tick(elapsedMillis, electionTimeoutMillis)) {
         return this.end(`a frame on ${channel} did not end`);
@@ -329,6 +317,10 @@ export class PeerConnection implements RunConnection {
     for (const connection of this.#all) abort(connection, reason);
   }
 
+  get #silenceLimits() {
+    return silenceLimits(this.#deps.options.electionTimeoutMillis, this.#roundTrip.millis);
+  }
+
   get #all(): readonly Connection[] {
     return this.#bulk === null ? [this.#connection] : [this.#connection, this.#bulk];
   }
@@ -349,16 +341,18 @@ export class PeerConnection implements RunConnection {
     else this.writers.control.signal(signal);
   }
 
-  /** Sends a keepalive every second, and at each tick while no Raft message is sent or the round
-   * trip is not yet known. So only a stall of most of a second can make this process look dead.
-   * Raft's heartbeats are signs of life too, but only keepalives measure the round trip. */
+  /** Sends keepalives on both connections every second, and at each tick until the round trip is
+   * known. The first also gets one at each tick without a Raft message, so only a pause of most of
+   * a second can make this process look dead. Raft's heartbeats are signs of life too, but only
+   * keepalives measure the round trip. */
   #sendDueKeepalives(): void {
-    const isDue = this.#ageMillis >= this.#keepaliveAt;
-    if (isDue) this.#keepaliveAt = this.#ageMillis + keepaliveMillis;
+    const { ageMillis } = this.#silence;
+    const isDue = ageMillis >= this.#keepaliveAt || !this.#roundTrip.isSettled;
+    if (isDue) this.#keepaliveAt = ageMillis + keepaliveMillis;
     if (isDue && this.#bulk !== null) this.#sendKeepalive('forward');
     const sentAt = this.writers.consensus.flushedAtMillis;
     const isQuiet = this.#deps.clock.monotonicMillis() - sentAt >= tickMillis;
-    if (isDue || isQuiet || !this.#roundTrip.isSettled) this.#sendKeepalive('control');
+    if (isDue || isQuiet) this.#sendKeepalive('control');
   }
 
   #sendKeepalive(channel: Channel): void {
@@ -394,7 +388,6 @@ export class PeerConnection implements RunConnection {
     if (connection.status !== 'open') return this.end('its second connection closed');
     if (this.#ended) return abort(connection, 'the first connection ended');
     this.#bulk = connection;
-    this.#receivedAt.second = this.#ageMillis + tickMillis;
     this.#deps.joined(connection);
     connection.addEventListener('close', () => {
       this.#bulk = null;
@@ -464,13 +457,14 @@ export class PeerConnection implements RunConnection {
         if (channel === 'control') this.#onSignal(signal);
         else if (signal.$case === 'token') this.#onToken(signal.value, connection);
         else if (signal.$case !== 'keepalive') this.end(`a signal ${signal.$case} on ${channel}`);
+        else if (connection === this.#bulk) this.#silence.keepaliveOnSecond();
       },
     });
     this.#readers.set(reader, channel);
     stream.addEventListener('message', ({ data }) => {
       if (this.#ended && (channel !== 'control' || this.#linger === null)) return;
-      if (connection === this.#connection) this.#receivedAt.first = this.#ageMillis + tickMillis;
-      else if (connection === this.#bulk) this.#receivedAt.second = this.#ageMillis + tickMillis;
+      if (connection === this.#connection) this.#silence.receivedOnFirst();
+      this.#deps.received(data.byteLength);
       const error = reader.read(data);
       if (error === null) return;
       this.end(`${channel}: ${error}`);
@@ -592,6 +586,8 @@ export class PeerConnection implements RunConnection {
   }
 
   #markEnded(reason: string): void {
+    // A stall ends a connection by whichever timeout comes first, here or at the peer.
+    if (this.isUp && this.#silence.isOneSided) this.#deps.stalled(this.#silenceLimits.second);
     this.#ended = true;
     for (const writer of Object.values(this.writers)) writer.close();
     // The event is deferred, because the transport's user may be the caller, and its handlers must

@@ -13,6 +13,7 @@ import type { Log } from '../../../base/log.ts';
 import type { PeerId } from '../../transport.ts';
 import { CopyDetector } from './copy-detector.ts';
 import type { PeerConnection } from './peer-connection.ts';
+import { StallCounter } from './stall-counter.ts';
 
 /** A duplicate connection that we no longer send on closes after this many milliseconds plus this
  * many round trips. By then its companion connection for large frames has opened, and frames in
@@ -34,6 +35,7 @@ export class PeerLink {
   readonly peer: PeerId;
   /** Detects two processes that use the peer's key, and decides which of them is admitted. */
   readonly copies: CopyDetector;
+  readonly stalls = new StallCounter();
   readonly #deps: PeerLinkDeps;
   /** All connections to the peer, in the order in which this server saw them open. */
   #connections: PeerConnection[] = [];

@@ -1,5 +1,6 @@
 /**
- * Finds the socket below a connection of libp2p, which tells the addresses of both ends.
+ * Finds the socket below a connection of libp2p, which tells the addresses of both ends, and how
+ * many bytes have arrived.
  *
  * It uses an internal of libp2p (docs/dev/internals.md).
  */

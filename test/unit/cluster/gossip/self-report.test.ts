@@ -23,7 +23,7 @@ class Stage {
   /** What it said at each look. */
   readonly said: Partial<MemberRecord>[] = [];
   unhealthy: MemberRecord['unhealthy'] = [];
-  links: VoterLinks = { majorityMillis: null, unlinkedVoters: 0, unlinked: [] };
+  links: VoterLinks = { majorityMillis: null, unlinkedVoters: 0, unlinked: [], stalled: [] };
   readonly membership = {
     standbys: () => this.ids,
     hasLearners: true,
@@ -95,7 +95,7 @@ class Stage {
 
   /** Seconds with this round trip. @returns the values of `majorityMillis` that it said */
   reach(seconds: number, millis: number | null): readonly unknown[] {
-    this.links = { majorityMillis: millis, unlinkedVoters: 0, unlinked: [] };
+    this.links = { majorityMillis: millis, unlinkedVoters: 0, unlinked: [], stalled: [] };
     this.rest(seconds);
     return [...new Set(this.said.slice(-seconds).map(({ majorityMillis }) => majorityMillis))];
   }
@@ -178,7 +178,7 @@ test('who is a standby is told at every look, however often that changed between
 test('unhealthy members are told at the next look, and missing links at the second', () => {
   const stage = new Stage();
   stage.unhealthy = [{ id: 4, problem: 'behind' }];
-  stage.links = { majorityMillis: null, unlinkedVoters: 1, unlinked: [2] };
+  stage.links = { majorityMillis: null, unlinkedVoters: 1, unlinked: [2], stalled: [] };
   stage.rest(1);
   assert.equal([stage.said[0]?.unhealthy, stage.said[0]?.unlinked], [stage.unhealthy, []]);
   stage.rest(1);
@@ -187,9 +187,9 @@ test('unhealthy members are told at the next look, and missing links at the seco
 
 test('a link that returns is told at once', () => {
   const stage = new Stage();
-  stage.links = { majorityMillis: null, unlinkedVoters: 2, unlinked: [2, 3] };
+  stage.links = { majorityMillis: null, unlinkedVoters: 2, unlinked: [2, 3], stalled: [] };
   stage.rest(2);
-  stage.links = { majorityMillis: null, unlinkedVoters: 2, unlinked: [3, 4] };
+  stage.links = { majorityMillis: null, unlinkedVoters: 2, unlinked: [3, 4], stalled: [] };
   stage.report.linkUp();
   assert.equal(stage.said.at(-1), { unlinked: [3] });
 });

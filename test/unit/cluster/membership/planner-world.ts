@@ -37,6 +37,7 @@ export const well: MemberView = {
   stalledForMillis: 0,
   behindForMillis: 0,
   unlinkedForMillis: 0,
+  stallsWith: [],
   crashesAgoMillis: [],
   failuresAgoMillis: [],
   report: plainReport,

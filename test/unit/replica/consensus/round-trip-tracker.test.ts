@@ -33,14 +33,30 @@ for (const [what, configuration, times, majorityMillis, unlinked] of rows) {
     const transport = {
       self: 'p1',
       isLinked: (peer: string) => peer in times,
+      isStalling: (_peer: string) => false,
       roundTripMillis: (peer: string) => times[peer] ?? 0,
     };
     const tracker = new RoundTripTracker(10, { transport } as RoundTripTrackerDeps);
     tracker.configured(configuration);
     const unlinkedVoters = unlinked.filter((id) => !configuration.learners.includes(id)).length;
-    assert.equal(tracker.links(), { majorityMillis, unlinkedVoters, unlinked });
+    assert.equal(tracker.links(), { majorityMillis, unlinkedVoters, unlinked, stalled: [] });
   });
 }
+
+test('a link that stalls counts as missing, and a learner reports it too', () => {
+  const isStalling = (peer: string) => peer === 'p3';
+  const transport = { self: 'p1', isLinked: () => true, isStalling, roundTripMillis: () => 0 };
+  const tracker = new RoundTripTracker(10, { transport } as never);
+  const reports = [five, configurationOf([2, 3, 4], [1])].map((configuration) => {
+    tracker.configured(configuration);
+    const { unlinkedVoters, unlinked, stalled } = tracker.links();
+    return [unlinkedVoters, unlinked, stalled];
+  });
+  assert.equal(reports, [
+    [1, [3], [3]],
+    [0, [], [3]],
+  ]);
+});
 
 for (const [what, configuration, measured, waits] of [
   ['five near voters', five, [[0, 1]], true],
@@ -74,6 +90,7 @@ for (const [what, configuration, measured, waits] of [
     const transport = {
       self: 'p1',
       isLinked: () => true,
+      isStalling: () => false,
       roundTripMillis: () => 20,
       leastRoundTripMillis: () => 0,
     };
