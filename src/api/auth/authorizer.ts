@@ -326,9 +326,9 @@ export class Principal {
   /**
    * Whether the permissions of a server that cannot catch up are enough to decide on a backup for
    * this client. That holds if no change that the server has missed could keep its data from the
-   * client: for the user root, and, while authentication is off, for a client that is served without
-   * credentials. Such a client could join as a server, or has an account that the operator trusts.
-   * A certificate is not enough, because it may have been made for a limited user since.
+   * client: for the user root, and, while authentication is off, for a client that is served
+   * without credentials. Such a client could join as a server, or has an account that the operator
+   * trusts. A certificate is not enough, because it may have been made for a limited user since.
    */
   get maySaveCopy(): boolean {
     const { knowsPermissions, hasUsers } = this.#authorizer;

@@ -51,8 +51,9 @@ export function maybeReport(state: CoreState, leading: Leading, progress: Progre
 
 /**
  * Gives up a transfer that takes too long; proposals are accepted again. A forced transfer first
- * asks its target to campaign as it is, because a leader whose last entries reach nobody could never
- * hand over. That is safe: the voters still elect only a candidate with all committed entries.
+ * asks its target to campaign as it is, because a leader whose last entries reach nobody could
+ * never hand over. That is safe: the voters still elect only a candidate with all committed
+ * entries.
  */
 export function tickTransfer(state: CoreState, leading: Leading): void {
   const { transfer } = leading;

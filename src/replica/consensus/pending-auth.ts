@@ -1,7 +1,8 @@
 /**
  * Finds out whether the log of a member has newer permissions than its state machine. A member
  * starts from a checkpoint, and applies later entries only when its notes or a leader say that
- * they are committed. The member may already have enforced the newer permissions before it restarted.
+ * they are committed. The member may already have enforced the newer permissions before it
+ * restarted.
  * Source: docs/adr/0028.
  *
  * Invariant: `isPending` is true until the machine has passed each change of permissions that was

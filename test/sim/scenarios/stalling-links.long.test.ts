@@ -72,7 +72,8 @@ function check(cluster: CalmCluster, { loses, client, heals = true }: Fault): vo
   const term = () => writer.server?.replica?.term;
   const firstTerm = term();
   writeFor(cluster, writer, firstStallMillis);
-  // If all followers lose the leader at the same moment, they elect another, and nothing stalls again.
+  // If all followers lose the leader at the same moment, they elect another, and nothing stalls
+  // again.
   const isOver = term() !== firstTerm;
   const warned = new Set<number>();
   writeFor(cluster, writer, healingMillis, () => {

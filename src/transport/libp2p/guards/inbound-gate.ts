@@ -1,8 +1,8 @@
 /**
  * Limits what unknown peers may hold open: connections that have not proved a key (in total, for
  * each host, and per second), connections in total, and connections that proved a key but are not
- * used. It also logs the connections that were refused for their credentials. libp2p's own limits are off
- * (libp2p-node.ts), because they count all hosts together and reject known peers too.
+ * used. It also logs the connections that were refused for their credentials. libp2p's own limits
+ * are off (libp2p-node.ts), because they count all hosts together and reject known peers too.
  *
  * Peers that this server wants a link to (`Transport.keep`) get in even at the limit. While such a
  * peer is not connected, a full gate rejects unknown peers only after their handshake, when the key
