@@ -79,8 +79,8 @@ export function encodedPartsOf(message: object): readonly Uint8Array[] | undefin
   return (message as { readonly [encodedFields]?: readonly Uint8Array[] })[encodedFields];
 }
 
-/** Encodes the field with this number, whose value is an encoded message or other bytes. The value is
- * not copied. */
+/** Encodes the field with this number, whose value is an encoded message or other bytes. The value
+ * is not copied. */
 export function embedded(field: number, message: Payload): ByteParts {
   const head = new BinaryWriter().tag(field, WireType.LengthDelimited).uint32(message.length);
   return new ByteParts([head.finish(), ...partsOf(message)]);

@@ -1,6 +1,6 @@
 /**
- * A checked call that has a request of HTTP to itself, by gRPC or as JSON. Only such a call can have
- * a stream of requests, each of which is checked, or a reply in parts.
+ * A checked call that has a request of HTTP to itself, by gRPC or as JSON. Only such a call can
+ * have a stream of requests, each of which is checked, or a reply in parts.
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';

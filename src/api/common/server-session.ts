@@ -73,8 +73,8 @@ const overloaded: ErrorInfo = {
 
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
 
-/** The reply of a command. A rejection by the state machine is an error, with the `index` of its log
- * entry. */
+/** The reply of a command. A rejection by the state machine is an error, with the `index` of its
+ * log entry. */
 export type WriteOutcome = Outcome<Reply> & { readonly index?: number };
 
 /** Receives the outcome of a command. */

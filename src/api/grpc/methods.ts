@@ -61,8 +61,8 @@ export interface Call<R> {
   fail(error: GrpcError): void;
 }
 
-/** What carries the messages of a stream in both directions. A call of gRPC does, and so do a socket
- * and a stream within the process, which carry only the method Batch. */
+/** What carries the messages of a stream in both directions. A call of gRPC does, and so do a
+ * socket and a stream within the process, which carry only the method Batch. */
 export type MessageTransport<R> = Omit<
   Call<R>,
   'onCancelled' | 'reply' | 'beginReply' | 'sendPart' | 'wrote' | 'movedBytes'

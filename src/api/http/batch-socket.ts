@@ -1,6 +1,6 @@
 /**
- * A TLS connection of our own library. It has no HTTP/2: the messages of the method Batch follow each
- * other on the socket, each with gRPC's prefix, and go straight to their `BatchConnection`.
+ * A TLS connection of our own library. It has no HTTP/2: the messages of the method Batch follow
+ * each other on the socket, each with gRPC's prefix, and go straight to their `BatchConnection`.
  * Source: docs/adr/0023.
  *
  * Invariant: an error in our code ends only the connection, not the server.

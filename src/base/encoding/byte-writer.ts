@@ -15,8 +15,8 @@ const two32 = 0x1_0000_0000;
  * busy turn of the event loop need only one allocation. */
 const slabBytesDefault = 64 * 1024;
 
-/** The room that a larger slab has for the fields after a long value, bytes. Without it, these would
- * have the value copied again. */
+/** The room that a larger slab has for the fields after a long value, bytes. Without it, these
+ * would have the value copied again. */
 const tailBytes = 256;
 
 /** Encodes messages into shared buffers (slabs), and allocates a new slab when one is full. */

@@ -5,9 +5,9 @@
  * lost server is replaced at once if a call is pending, and else at the next request.
  *
  * Invariants: at most one connection is in use, and at most one more is offered to the owner. No
- * receiver gets replies of a connection that has ended. A connection is used only after its server's
- * hello was checked, so nothing is sent to a wrong cluster. A connection without progress is kept
- * until another server has answered.
+ * receiver gets replies of a connection that has ended. A connection is used only after its
+ * server's hello was checked, so nothing is sent to a wrong cluster. A connection without progress
+ * is kept until another server has answered.
  */
 
 import type { Clock } from '../../base/clock.ts';

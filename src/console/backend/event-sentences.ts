@@ -45,6 +45,8 @@ export const rewordings: Readonly<Record<string, string>> = {
     'There is no leader, so this server looks for the other members. It asks {addresses}.',
   'no leader: clients were sent to other servers':
     'There is no leader, so clients were sent to other servers.',
+  'from now on, start this server with peers':
+    'This server should be started with peers from now on. Its command is: {command}.',
   'message astray': 'This server got a message that was not meant for it.',
   'malformed append': 'This server got invalid log entries from {server}.',
   'impossible answer': 'This server got an impossible answer from {server}.',

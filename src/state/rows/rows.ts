@@ -100,8 +100,9 @@ export class Rows implements RowReader {
     this.#change(key, value);
   }
 
-  /** Like `put`, for a long value that may be a view of its log entry. The value is copied only if it
-   * fills less than half of its buffer. The row keeps the whole buffer in memory, so that counts. */
+  /** Like `put`, for a long value that may be a view of its log entry. The value is copied only if
+   * it fills less than half of its buffer. The row keeps the whole buffer in memory, so that
+   * counts. */
   putLong(key: string, value: Uint8Array): void {
     const kept = trimBuffer(value);
     this.#change(key, kept);

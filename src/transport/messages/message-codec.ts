@@ -1,8 +1,8 @@
 /**
  * Encodes Raft's messages: type u8 · from u64 · to u64 · term u64 · body, little-endian. An append
  * carries its entries with the same bytes as in the log (entry-codec). So sending costs a header
- * and copies of the short ones, and received entries go to disk unchanged. Messages that no correct leader sends are
- * rejected: entries with gaps, terms that fall or exceed the message's.
+ * and copies of the short ones, and received entries go to disk unchanged. Messages that no correct
+ * leader sends are rejected: entries with gaps, terms that fall or exceed the message's.
  */
 
 import { copiedLengthOf, type Payload } from '../../base/encoding/byte-parts.ts';

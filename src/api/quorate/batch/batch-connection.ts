@@ -1,7 +1,7 @@
 /**
- * Serves one stream of the method Batch, which carries many calls, whether it comes over a socket of
- * the library, over HTTP/2 or from this process. All results of one turn of the event loop return in
- * one message. The calls begin in turn with the calls of all other clients
+ * Serves one stream of the method Batch, which carries many calls, whether it comes over a socket
+ * of the library, over HTTP/2 or from this process. All results of one turn of the event loop
+ * return in one message. The calls begin in turn with the calls of all other clients
  * (docs/adr/0039), and count in the memory budget for clients. While results cannot be sent, no new
  * call begins.
  *

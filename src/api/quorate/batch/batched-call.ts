@@ -1,6 +1,6 @@
 /**
- * A call that has come over a `BatchConnection`. It is the one object of that call: its handler gets
- * it, and its responses go from it straight into the connection's next message.
+ * A call that has come over a `BatchConnection`. It is the one object of that call: its handler
+ * gets it, and its responses go from it straight into the connection's next message.
  *
  * Invariant: the call tells its connection once that it has ended, and sends no result afterwards.
  */

@@ -1,6 +1,6 @@
 /**
- * Carries the messages of a `BatchConnection` as the frames of a `ClientStream`: for a client in the
- * server's process, or in the simulator.
+ * Carries the messages of a `BatchConnection` as the frames of a `ClientStream`: for a client in
+ * the server's process, or in the simulator.
  */
 
 import { Queue } from '../../../base/collections/queue.ts';
@@ -17,8 +17,8 @@ import type {
   TransportMethod,
 } from '../../grpc/methods.ts';
 
-/** Serves a `ClientStream` as a `BatchConnection` until it ends. Closes the stream at once if none of
- * the APIs is Quorate's.
+/** Serves a `ClientStream` as a `BatchConnection` until it ends. Closes the stream at once if none
+ * of the APIs is Quorate's.
  * @param account a new memory account, which is closed with the stream
  * @param closed called once, when the stream has ended */
 export function serveStream(

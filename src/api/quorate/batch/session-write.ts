@@ -57,8 +57,8 @@ export class SessionWrite extends BatchedCall {
   /** Whether the state machine has used up the write's sequence number. */
   #isApplied = false;
 
-  /** @param request empty if the client only skips its sequence number, because the request may then
-   * be unreadable */
+  /** @param request empty if the client only skips its sequence number, because the request may
+   * then be unreadable */
   constructor(owner: WriteOwner, init: WriteInit, request: never) {
     super(owner, init, request);
     this.#owner = owner;

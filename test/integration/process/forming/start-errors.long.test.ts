@@ -23,7 +23,7 @@ test('flags win over the environment, the environment over the file', async () =
   const servers = new Servers();
   try {
     const file = path.join(servers.directory, 'server.yaml');
-    fs.writeFileSync(file, 'id: by-file\ncluster: by-file\nlog-level: error\nmode: zookeeper\n');
+    fs.writeFileSync(file, 'id: by-file\ncluster: by-file\nlog-level: error\n');
     const server = await servers.place('by-flag');
     const environment = { QUORATE_CLUSTER: 'by-environment', QUORATE_LOG_LEVEL: 'error' };
     await server.start({ flags: ['--config', file, '--log-level', 'info'], environment });
