@@ -10,6 +10,7 @@ import { kind } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
 import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../common/context.ts';
 import { exitCodes, UsageError } from '../common/error-text.ts';
+import { askedStatus } from './asked-status.ts';
 import { forceNewCluster } from './force-new-cluster.ts';
 import { history, memberName, plan, why } from './operator-commands.ts';
 import { membersText, statusText } from './status-text.ts';
@@ -30,8 +31,7 @@ const status = command({
   examples: ['status', 'status --watch', 'status -t 10.0.0.4:5555 --json'],
   async run({ watch }, context) {
     if (watch) return watchCluster(context, watchedStatus);
-    const client = await context.connect(anyCluster);
-    const status = await client.status(context.limits());
+    const status = await askedStatus(context);
     if (context.json) printJson(status);
     else print(await statusText(status));
   },
@@ -145,8 +145,7 @@ const members = command({
   },
   async run({ watch }, context) {
     if (watch) return watchCluster(context, watchedMembers);
-    const client = await context.connect(anyCluster);
-    const status = await client.status(context.limits());
+    const status = await askedStatus(context);
     if (context.json) for (const member of status.members) printJson(member);
     else print(await membersText(status));
   },

@@ -152,6 +152,6 @@ function doneText(
     `${name} is now the only voter of the new cluster ${clusterId}, which begins at log entry ${index}`,
     `start it with the data directory ${data}, as before; the old data is kept in ${aside}`,
     'to add the other servers, move their data directories away and start them with --peers set to',
-    `${name}; never start them with their old data directories`,
+    `the address of ${name}; never start them with their old data directories`,
   ].join('\n');
 }

@@ -95,10 +95,14 @@ export class LostMembers implements Search {
     });
   }
 
-  /** Whether one of the requester's PEERS is the address of a member. */
+  /** Whether one of the requester's PEERS is the address of a member, or among this server's own.
+   * If all servers that PEERS names are replaced, the new ones would otherwise create a cluster. */
   #listsOne(members: readonly Lost[], requester: PeerId, seeds: readonly string[]): boolean {
     const { transport, peers } = this.#deps;
-    const listed = new Set(members.flatMap(({ peerId }) => peers.addressesOf(peerId)));
+    const listed = new Set([
+      ...members.flatMap(({ peerId }) => peers.addressesOf(peerId)),
+      ...this.#deps.seeds.addresses.filter((seed) => !isLoopbackHost(hostOf(seed))),
+    ]);
     const shared = peers.isOnThisHost(requester) ? transport.addresses() : [];
     const itsHosts = [peers.remoteAddressOf(requester), ...shared].map(hostOf);
     return seeds.some((seed) => {

@@ -380,7 +380,8 @@ export class ClusterNode {
   /** Handles a server whose handshake did not fit when this server dialled it. */
   #rejectedAt(server: ProbedServer): void {
     haltIfReplaced(this.#replica, server, this.#peers);
-    if (this.#replica === null || !this.#others.has(server.peer)) return;
+    // A member that has halted misses nobody: its knock would alarm the cluster that replaced it.
+    if (this.#replica?.halted !== null || !this.#others.has(server.peer)) return;
     // Neighbours that mDNS announces are dialled too, and nobody misses those.
     if (this.#search.lost.addresses().includes(server.address)) this.#knock(server.address);
   }

@@ -89,7 +89,7 @@ export function rebuildLosses(
   const others = configuration.members.filter(({ id }) => id !== memberId);
   return [
     `writes that were acknowledged and are not in this log: all after entry ${lastIndex}, if any`,
-    'writes at its end that were never acknowledged become valid',
+    'no loss, but a change: writes at its end that were never acknowledged become valid',
     `the membership of ${namesOf(others)}: they are not members of the new cluster`,
     ...moreAdvanced(survivor, asked).map(({ name, lastIndex: end }) => {
       return `${name}, without a vote, has a more advanced log, up to entry ${end}`;

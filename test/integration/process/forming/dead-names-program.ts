@@ -7,6 +7,8 @@
 
 import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
+import { askedStatus } from '../../../../src/cli/cluster/asked-status.ts';
+import { CommandContext } from '../../../../src/cli/common/context.ts';
 import { connect } from '../../../../src/client/connect.ts';
 import { DnsServer } from '../../../support/server/dns-server.ts';
 import { createTestServer } from '../../../support/server/test-server.ts';
@@ -37,6 +39,15 @@ const client = await connect({ targets, inOrder: true, tls, timeoutMillis: 60_00
 await client.put('a', 'b');
 console.log(`client: ${client.address}`);
 
-await client.close();
-await Promise.all([first.stop(), second.stop()]);
+// The first address of this name has a server that has not joined.
+dns.addresses.set('mixed.corp.test', ['127.0.0.5', '127.0.0.4']);
+const waiting = await createTestServer({
+  ...{ id: 'waiting', listen: '127.0.0.5:7000', data: `${directory}/waiting` },
+  peers: dead,
+});
+const context = new CommandContext({ targets: ['mixed:7000'] });
+console.log(`status of: ${(await askedStatus(context)).self.name}`);
+
+await Promise.all([client.close(), context.close()]);
+await Promise.all([first.stop(), second.stop(), waiting.stop()]);
 dns.socket.unref();

@@ -39,7 +39,12 @@ test('dead names delay no server, no client and no lookup of their program', asy
     ];
     const words = [...apart, 'sh', '-c', script, 'sh', ...program];
     const { stdout } = await promisify(execFile)('unshare', words, { cwd: directory });
-    assert.is(stdout, 'members: first,second\nown lookup: 127.0.0.3\nclient: 127.0.0.3:7000\n');
+    assert.equal(stdout.trimEnd().split('\n'), [
+      'members: first,second',
+      'own lookup: 127.0.0.3',
+      'client: 127.0.0.3:7000',
+      'status of: second',
+    ]);
   } finally {
     rmSync(directory, { recursive: true });
   }

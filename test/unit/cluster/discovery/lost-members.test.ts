@@ -246,4 +246,12 @@ for (const [why, requester, seed, relation] of seedRows) {
   });
 }
 
+test('a server with the same PEERS belongs here, also if they name no member', async () => {
+  const stage = new Stage();
+  stage.seeds.push('10.0.0.7:5555', '127.0.0.1:5557');
+  await stage.start();
+  assert.is(await stage.relationTo('10.0.0.8:5555', 's3', ['10.0.0.7:5555']), 'listsPeer');
+  assert.is(await stage.relationTo('10.0.0.9:5555', 's4', ['127.0.0.1:5557']), 'unrelated');
+});
+
 test.run();
