@@ -12,7 +12,7 @@ import type { Timer } from '../../base/clock.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorCode } from '../../base/errors.ts';
 import { tryDecodeCommand } from '../../state/commands/command-codec.ts';
-import type { Reply } from '../../state/commands/commands.ts';
+import type { Command, Reply } from '../../state/commands/commands.ts';
 import {
   encodeShared,
   mayShare,
@@ -32,8 +32,8 @@ const crowdMin = 8;
 
 /** How long new writes wait at most for the answer to earlier writes, and how long for the next
  * writes of the sessions that were just answered; milliseconds. */
-const answerMillisMax = 20;
-const returnMillisMax = 2;
+const answerMillisMax = 60;
+const returnMillisMax = 8;
 
 /** The errors with which a whole entry is refused although its writes might be accepted alone: the
  * leader lacks space, or a server has not yet applied the version that has shared entries. */
@@ -44,6 +44,13 @@ const refusalCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'UPGRADE_PENDING',
 ]);
 
+/** Whether a command has the writes of a crowd. One session with many writes in progress is none:
+ * its next writes are on their way while these commit. */
+export function isOfCrowd(command: Command): boolean {
+  if (command.op !== 'shared') return false;
+  return new Set(command.writes.map(({ tag }) => tag?.session)).size >= crowdMin;
+}
+
 type Answer = (outcome: CommandOutcome) => void;
 
 /** The writes for one entry. */
@@ -53,6 +60,8 @@ class Batch {
   /** The sessions of the writes, each with the stream of its last append; empty: it has none. */
   readonly sessions = new Map<number, string>();
   bytes = 0;
+  /** When the entry was sent, monotonic milliseconds. */
+  sentMillis = 0;
 }
 
 export interface CombinerDeps extends PartDeps<'clock'> {
@@ -73,6 +82,9 @@ export class Combiner {
   /** How many sessions the next entry waits for: those that were just answered usually write
    * again. */
   #sessionsExpected = 0;
+  /** How long the next entry waits for them, milliseconds. It is at most what the last entry took,
+   * so a client that does not write again costs the others one more round. */
+  #returnMillis = 0;
   /** Whether the last entry had one write. */
   #wasLone = true;
   #isScheduled = false;
@@ -118,6 +130,7 @@ export class Combiner {
     const { commands, sessions } = batch;
     if (commands.length === 0) return;
     this.#batch = new Batch();
+    batch.sentMillis = this.#deps.clock.monotonicMillis();
     this.#cancelDeadline();
     this.#sessionsExpected = 0;
     this.#wasLone = commands.length === 1;
@@ -134,7 +147,8 @@ export class Combiner {
     const { clock, isNear } = this.#deps;
     const awaitsAnswer = this.#sessionsInFlight >= crowdMin;
     if ((awaitsAnswer || size < this.#sessionsExpected) && isNear()) {
-      this.#deadline ??= clock.after(awaitsAnswer ? answerMillisMax : returnMillisMax, this.flush);
+      const waitMillis = awaitsAnswer ? answerMillisMax : this.#returnMillis;
+      this.#deadline ??= clock.after(waitMillis, this.flush);
       return;
     }
     this.#isScheduled = true;
@@ -152,12 +166,15 @@ export class Combiner {
     this.flush();
   };
 
-  #answered({ commands, answers, sessions }: Batch, outcome: CommandOutcome): void {
+  #answered({ commands, answers, sessions, sentMillis }: Batch, outcome: CommandOutcome): void {
     const wasCrowded = this.#sessionsInFlight >= crowdMin;
     this.#sessionsInFlight -= sessions.size;
     this.#passengers -= commands.length - 1;
-    if (sessions.size >= crowdMin)
+    if (sessions.size >= crowdMin) {
+      const tookMillis = this.#deps.clock.monotonicMillis() - sentMillis;
       this.#sessionsExpected = this.#batch.sessions.size + sessions.size;
+      this.#returnMillis = Math.min(Math.ceil(tookMillis), returnMillisMax);
+    }
     if (wasCrowded && this.#sessionsInFlight < crowdMin) this.#cancelDeadline();
     this.#schedule();
     if (commands.length === 1) return (answers[0] as Answer)(outcome);

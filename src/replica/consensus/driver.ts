@@ -99,6 +99,9 @@ export class Driver {
   #proposals: Proposal[] = [];
   /** Whether clients of this server wait for changes, as last reported to the core. */
   #hasListeners = false;
+  /** Whether the last proposal had the writes of many clients. Near voters then hold proposals
+   * too, however few they are. */
+  #isCrowded = false;
   #scheduled = false;
   #stopped = false;
   /** The number of log writes started, and how many of those writes are durable. */
@@ -150,7 +153,9 @@ export class Driver {
     this.#wake();
   }
 
-  propose(proposal: Proposal): void {
+  /** @param isCrowded whether the proposal has the writes of many clients */
+  propose(proposal: Proposal, isCrowded = false): void {
+    this.#isCrowded = isCrowded;
     this.#proposals.push(proposal);
     this.#wake();
   }
@@ -259,7 +264,8 @@ export class Driver {
       this.#inputs = [];
       for (const input of inputs) this.#step(input);
     }
-    if (!(this.holdsProposals && this.#deps.core.isCommitting)) this.#propose();
+    const holds = this.holdsProposals || (this.#isCrowded && this.isNear);
+    if (!(holds && this.#deps.core.isCommitting)) this.#propose();
     this.#timeCommit();
   }
 

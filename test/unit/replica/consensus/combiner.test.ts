@@ -5,10 +5,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ErrorCode } from '../../../../src/base/errors.ts';
-import { Combiner } from '../../../../src/replica/consensus/combiner.ts';
+import { Combiner, isOfCrowd } from '../../../../src/replica/consensus/combiner.ts';
 import { type UntaggedCommand, withTag } from '../../../../src/state/commands/built-commands.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Command } from '../../../../src/state/commands/commands.ts';
+import { encodeShared } from '../../../../src/state/commands/shared-entry.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { Bench, outcome, text } from '../../../support/state/fixtures.ts';
 
@@ -144,22 +145,41 @@ test('writes wait for an answer only among many sessions and near voters, and no
     stage.write(put);
     stage.clock.settle();
     assert.equal(stage.sizes, waits ? [] : [1]);
-    stage.clock.pass(20);
+    stage.clock.pass(60);
     assert.equal(stage.sizes, [1]);
   }
 });
 
-test('the next entry waits for the sessions that were just answered, at most 2 ms', () => {
-  for (const returning of [20, 5]) {
+test('the next entry waits for the answered sessions, for one round and at most 8 ms', () => {
+  for (const [returning, roundMillis, waitMillis] of [
+    [20, 3, 0],
+    [5, 3, 3],
+    [5, 30, 8],
+  ] as const) {
     const stage = crowded(20);
+    stage.clock.pass(roundMillis);
     stage.write(put, 99);
     stage.commit();
     for (let client = 0; client < returning; client++) stage.write(put, client);
+    if (waitMillis > 0) {
+      stage.clock.pass(waitMillis - 1);
+      assert.equal(stage.sizes, []);
+      stage.clock.pass(1);
+    }
     stage.clock.settle();
-    assert.equal(stage.sizes, returning === 20 ? [21] : []);
-    stage.clock.pass(2);
     assert.equal(stage.sizes, [returning + 1]);
   }
+});
+
+test('an entry is of a crowd by its sessions, and not by its writes', () => {
+  const entryOf = (sessions: number): Command => {
+    const writes = Array.from({ length: 20 }, (_, n) => {
+      const tag = { session: 1 + (n % sessions), sequence: 1 + n, acknowledgedBelow: 1 };
+      return encodeCommand(withTag(put, tag));
+    });
+    return decodeCommand(encodeShared(writes));
+  };
+  assert.equal([1, 7, 8].map(entryOf).map(isOfCrowd), [false, false, true]);
 });
 
 test.run();

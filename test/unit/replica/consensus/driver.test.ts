@@ -183,6 +183,21 @@ for (const [until, release] of [
   });
 }
 
+test('the proposals of a crowd wait for a commit only among near voters', () => {
+  for (const isNear of [false, true]) {
+    const stage = new Stage();
+    stage.driver.start();
+    stage.core.isCommitting = true;
+    stage.driver.isNear = isNear;
+    stage.driver.propose({ ref: 1, timeMillis: 0, data: new Uint8Array(0) }, true);
+    stage.clock.settle();
+    assert.is(
+      stage.inputs.some(({ type }) => type === 'propose'),
+      !isNear,
+    );
+  }
+});
+
 test('a message without a way is told as unreachable', () => {
   const stage = new Stage();
   stage.hasLink = false;
