@@ -25,6 +25,14 @@ export const zooKeeperMutants: readonly Mutant[] = [
     why: 'a part of a failed multi stays applied',
   },
   {
+    name: 'zk-cached-piece-stale',
+    file: 'src/state/zookeeper/child-listings.ts',
+    from: 'version > viewVersion',
+    to: 'false',
+    killer: { file: 'unit/state/zookeeper/child-listings.test.ts', test: 'listings show' },
+    why: 'a long list has children of another moment than its request',
+  },
+  {
     name: 'zk-cached-list-stale',
     file: 'src/state/zookeeper/znode-tree.ts',
     from: 'else names.splice(position, 1);',

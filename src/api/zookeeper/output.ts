@@ -6,7 +6,7 @@
  * The memory for a list does not depend on its length.
  */
 
-import type { ChildListing } from '../../state/zookeeper/znode-tree.ts';
+import type { ChildListing } from '../../state/zookeeper/child-listings.ts';
 import { JuteWriter, WriterFull } from './jute.ts';
 import type { ByteSocket } from './zookeeper-ports.ts';
 
@@ -17,9 +17,8 @@ const unsentBytesPause = 256 * 1024;
  * watch events and reads between two writes cannot wait. */
 const unsentBytesMax = 64 * 1024 * 1024;
 
-/**
- * The size of one slice of a long list of children, bytes. A slice has at most about 3,000 names.
- */
+/** A slice of a long list of children gets no further piece at this size, bytes. A slice has at
+ * most about 3,500 names. */
 const sliceBytes = 16 * 1024;
 
 /** A long list of children is read this far ahead of a slow client, bytes. So most lists are read
@@ -151,13 +150,13 @@ export class Output {
   #sendSlice(listing: ChildListing): void {
     const slice = new JuteWriter(unsentBytesMax);
     while (slice.length < sliceBytes) {
-      const { done, value: name } = listing.names.next();
+      const { done, value: piece } = listing.pieces.next();
       if (done) {
         this.#parts.shift();
         this.#end(listing);
         break;
       }
-      slice.string(name);
+      slice.raw(piece);
     }
     this.#send(slice.take());
   }

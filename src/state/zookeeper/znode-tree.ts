@@ -15,6 +15,7 @@ import { addToCounter, counterAt } from '../rows/counters.ts';
 import { RecentlyUsed } from '../rows/recently-used.ts';
 import { firstKeyIn, noValue, type Rows, rowsIn } from '../rows/rows.ts';
 import { numberKey, table, withPrefix } from '../rows/tables.ts';
+import { type ChildListing, ChildListings } from './child-listings.ts';
 import {
   type Acl,
   changed,
@@ -54,14 +55,6 @@ interface ChildList {
   readonly bytes: number;
 }
 
-/** The children of a node at one moment, to be read in slices. */
-export interface ChildListing {
-  /** The names of the children, sorted. They can be iterated only once. */
-  readonly names: IterableIterator<string>;
-  /** Closes the view of the disk store. Call this soon: until then the store cannot reuse space. */
-  release(): void;
-}
-
 /** What is needed to commit or roll back a transaction on the znode tree. */
 interface Transaction {
   /** The undo log: for each change, the node before and after it; undefined: the node did not
@@ -84,6 +77,7 @@ export class ZnodeTree {
   readonly ephemerals: Ephemerals;
   readonly #rows: Rows;
   readonly #sections: ZnodeSections;
+  readonly #listings: ChildListings;
   readonly #nodes = new RecentlyUsed<string, Znode>(nodeCacheBytes);
   readonly #lists = new RecentlyUsed<string, ChildList>(listCacheBytes);
   #transaction: Transaction | null = null;
@@ -92,6 +86,7 @@ export class ZnodeTree {
   constructor(rows: Rows) {
     this.#rows = rows;
     this.#sections = new ZnodeSections(rows, totalsOfRow);
+    this.#listings = new ChildListings(rows, this.#sections);
     this.ephemerals = new Ephemerals(rows);
   }
 
@@ -148,12 +143,7 @@ export class ZnodeTree {
 
   /** Begins to read the children of a node, however many they are. */
   listChildren({ path }: Znode): ChildListing {
-    const span = childrenSpan(stemOf(path));
-    const view = this.#rows.view();
-    function* names(): Generator<string> {
-      for (const [key] of rowsIn(view, span)) yield nameOf(key, span);
-    }
-    return { names: names(), release: () => view.release() };
+    return this.#listings.begin(childrenSpan(stemOf(path)));
   }
 
   /** The total length of the names of a node's children, in UTF-8 bytes. */
@@ -294,7 +284,9 @@ export class ZnodeTree {
     this.#sections.add(key, before === undefined ? change : addTo(change, totalsOf(before), -1));
     if (hasOtherAcl) this.#replaceLongAcl(key, before?.acl, after?.acl);
     if (owner !== 0) this.ephemerals.replace(before, after);
-    if (before === undefined || after === undefined) this.#changeList(path, after !== undefined);
+    if (before !== undefined && after !== undefined) return after;
+    this.#changeList(path, after !== undefined);
+    this.#listings.changed(key);
     return after;
   }
 

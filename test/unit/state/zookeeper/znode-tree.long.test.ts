@@ -14,6 +14,7 @@ import { parentOf } from '../../../../src/state/zookeeper/znode-path.ts';
 import { ZnodeTree } from '../../../../src/state/zookeeper/znode-tree.ts';
 import { MemoryStore } from '../../../sim/env/memory-store.ts';
 import { sample } from '../../../soak.ts';
+import { namesIn } from './listed-names.ts';
 
 const times = { czxid: 1, mzxid: 2, pzxid: 3, ctime: 4, mtime: 5, ttlMillis: 0 };
 const fields = { ...times, version: -1, aversion: 6, creates: 7, owner: 0, isContainer: false };
@@ -44,7 +45,7 @@ function compare(tree: ZnodeTree, model: ReadonlyMap<string, Uint8Array>, rng: R
   const below = paths.filter((one) => one !== '/' && one.startsWith(prefix));
   const names = below.map((one) => one.slice(prefix.length)).filter((rest) => !rest.includes('/'));
   const listing = tree.listChildren(node);
-  assert.equal([...listing.names], names);
+  assert.equal(namesIn(listing.pieces), names);
   listing.release();
   assert.equal(tree.childrenOf(node) ?? names, names);
   assert.is(tree.nameBytesBelow(node), Buffer.byteLength(names.join('')));
