@@ -17,7 +17,7 @@ import type { ProgramEntry } from '../transport/messages/program-notices.ts';
 export type ProgramEvent = NonNullable<Writable<JoinResponse_Event>['event']>;
 
 /** A program that connects. A server's own program needs no name. */
-export type NewProgram = Pick<ProgramEntry, 'name' | 'epoch' | 'startedAt' | 'kind'> & {
+export type NewProgram = Pick<ProgramEntry, 'name' | 'epoch' | 'startedAt' | 'kind' | 'user'> & {
   readonly tags: Tags;
   /** Whether it still has a connection that works. @default false */
   readonly isMove?: boolean;
@@ -35,8 +35,9 @@ export interface ProgramLink {
 
 /** The changes of the members for one reader. */
 export interface MemberFeed {
-  /** What has changed since the last call, or at first all; null: nothing. */
-  take(): MemberChanges | null;
+  /** What has changed since the last call, or at first all; null: nothing.
+   * @param seesPrograms with false, the reader gets the servers as if there were no programs */
+  take(seesPrograms: boolean): MemberChanges | null;
   stop(): void;
 }
 
@@ -54,7 +55,9 @@ export interface AttachedProgram {
   heard(report?: ProgramReport): void;
   setTopic(topic: string, isHandled: boolean): void;
   setTags(tags: Tags): void;
-  send(message: Omit<Message, 'sender' | 'to'>, to: string): void;
+  /** Changes the user, which happens when authentication is turned on or off. */
+  setUser(user: string | undefined): void;
+  send(message: Omit<Message, 'sender' | 'user' | 'to'>, to: string): void;
   flush(id: number): void;
   end(id: number, isLeaving: boolean): void;
   broke(lost: JoinRequest_Broke): void;

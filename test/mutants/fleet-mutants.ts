@@ -91,4 +91,28 @@ export const fleetMutants: readonly Mutant[] = [
     killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'dies with its server' },
     why: 'a program that has died with its server is listed as alive for ever',
   },
+  {
+    name: 'programs-of-two-users-in-one-message',
+    file: 'src/transport/messages/program-notices.ts',
+    from: 'if (hasOtherUser || batch',
+    to: 'if (batch',
+    killer: { file: 'integration/access/topics.long.test.ts', test: 'have the user that' },
+    why: 'other servers show a program with the user of another',
+  },
+  {
+    name: 'programs-shown-to-any-user',
+    file: 'src/api/auth/program-access.ts',
+    from: 'feed.take(programsDenial(principal) === null)',
+    to: 'feed.take(true)',
+    killer: { file: 'integration/access/topics.long.test.ts', test: 'neither joins nor sees' },
+    why: 'a user without any permission reads the tags of all programs',
+  },
+  {
+    name: 'program-stays-without-any-topic',
+    file: 'src/api/quorate/methods/join.ts',
+    from: 'if (denial === null) return program.setUser(',
+    to: 'if (loginError === null) return program.setUser(',
+    killer: { file: 'integration/access/topics.long.test.ts', test: 'neither joins nor sees' },
+    why: 'a program stays a member after its user has lost all permissions',
+  },
 ];

@@ -88,7 +88,7 @@ export class Audit {
       return;
     }
     // Even a client without a login can choose these names, so only four are logged.
-    const targets = need === 'root' ? [] : need.slice(0, 4).map(targetOf);
+    const targets = typeof need === 'string' ? [] : need.slice(0, 4).map(targetOf);
     const skipped = this.#skipped > 0 ? { rejectionsSkipped: this.#skipped } : {};
     this.#skipped = 0;
     this.record(actor, operation, targets, result, skipped);
@@ -163,7 +163,8 @@ function targetsOf(command: Command | UntaggedCommand): readonly Target[] {
   if (command.op === 'putEach')
     return command.puts.flatMap((put) => targetsOf(put as UntaggedCommand));
   const need = needOf(command);
-  return need === 'root' ? [] : need.filter(({ access }) => access === 'write').map(targetOf);
+  if (typeof need === 'string') return [];
+  return need.filter(({ access }) => access === 'write').map(targetOf);
 }
 
 function targetOf(access: Access): Target {

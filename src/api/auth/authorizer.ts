@@ -306,6 +306,12 @@ export class Principal {
     return this.#authenticated ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
   }
 
+  /** The user that other programs see for this client, as of the last check. While authentication
+   * is off, only the secret proves a user. Undefined: the client has proved none. */
+  get provenUser(): string | undefined {
+    return this.isRoot || this.isChecked ? this.caller.name || undefined : undefined;
+  }
+
   /** Whether the client has authenticated as a user, or needs no login. */
   get isLoggedIn(): boolean {
     return this.denial(() => []) === null;

@@ -208,13 +208,15 @@ export function maybe<T>(of: Format<T>): Format<T | undefined> {
   };
 }
 
-/** The mark of an `added` field is this many bytes of 255, which is no valid `u64` or `flag`. */
+/** The mark of an `added` field is this many bytes of 255, which begin no valid `u64`, `flag` or
+ * `text`. */
 const addedMarkBytes = 8;
 
 /**
  * A field that was added to a released format. While the field is undefined it takes no bytes, so
- * released data stays readable, also for released programs. The next field must begin with a `u64`
- * or a `flag`. A command that has the field needs a new version of the state machine (`since`).
+ * released data stays readable, also for released programs. The next field must begin with a `u64`,
+ * a `flag` or a `text`. A command that has the field needs a new version of the state machine
+ * (`since`).
  */
 export function added<T>(of: Format<T>): Format<T | undefined> {
   return {

@@ -19,7 +19,15 @@ import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { EntityContext } from '../types/entity-shapes.ts';
 import type { KeyAction } from '../types/key-shapes.ts';
 import type { ShardLock } from '../types/shard-shapes.ts';
-import { encoded, moving, type Names, notHere, type Outcome, type Request } from './protocol.ts';
+import {
+  encoded,
+  moving,
+  type Names,
+  notHere,
+  type Outcome,
+  type Received,
+  type Request,
+} from './protocol.ts';
 import type { ResultLeases } from './result-leases.ts';
 import { Storage } from './storage.ts';
 import { currentTurn, Turn } from './turn.ts';
@@ -59,7 +67,7 @@ export interface Home {
 
 /** A call that has no outcome yet, with its latest attempt. */
 interface Job {
-  request: Request;
+  request: Received;
   answer: (outcome: Outcome) => void;
   /** Whether its method has begun, so that it cannot be refused any more. */
   hasBegun?: true;
@@ -98,7 +106,7 @@ export class Activation {
   }
 
   /** Puts a call in line. A repeat takes the place of its former attempt. */
-  call(request: Request, answer: (outcome: Outcome) => void): void {
+  call(request: Received, answer: (outcome: Outcome) => void): void {
     const key = `${request.caller} ${request.call}`;
     const job = this.#jobs.get(key);
     if (this.#turn !== null && !job?.hasBegun && request.waiting.includes(this.#turn.id)) {
@@ -248,6 +256,7 @@ export class Activation {
       id: this.#id,
       storage: storage.view,
       signal: lock.signal,
+      user: job?.request.user ?? null,
       get callId() {
         return turn.callId;
       },

@@ -16,6 +16,7 @@ import { Alarms } from './alarms.ts';
 import {
   notHere,
   type Outcome,
+  type Received,
   type Reply,
   type Request,
   request,
@@ -44,9 +45,9 @@ export class Host {
   }
 
   /** The handler of the set's topic. */
-  readonly receive = async (data: unknown): Promise<Reply> => {
+  readonly receive = async (data: unknown, _from: string, user: string | null): Promise<Reply> => {
     const outcome = await new Promise<Outcome>((answer) =>
-      this.#admit(v.parse(request, data), answer),
+      this.#admit({ ...v.parse(request, data), user }, answer),
     );
     return { ...outcome, host: this.#id, now: this.#deps.core.clock.monotonicMillis() };
   };
@@ -74,7 +75,7 @@ export class Host {
     for (const entity of home.entities.values()) entity.leave();
   };
 
-  #admit(given: Request, answer: (outcome: Outcome) => void): void {
+  #admit(given: Received, answer: (outcome: Outcome) => void): void {
     const { id, token, host, notAfter } = given;
     const home = this.#homes.get(this.#shardOf(id));
     const isInTime = host === this.#id && this.#deps.core.clock.monotonicMillis() <= notAfter;

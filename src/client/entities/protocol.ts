@@ -56,6 +56,9 @@ export const request = v.object({
 /** One attempt of a call. */
 export type Request = v.InferOutput<typeof request>;
 
+/** A request at its owner. Its user is what the server says of the message, and not its data. */
+export type Received = Request & { readonly user: string | null };
+
 /** The end of an attempt. With `again`, the caller repeats it; the code TIMEOUT then means that it
  * may have been stored. */
 export type Outcome =

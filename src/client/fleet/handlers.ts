@@ -73,6 +73,11 @@ export class Handlers {
     return this.#topics.get(name)?.refused;
   }
 
+  /** Tells those who have asked for it that their topics get no messages. */
+  refuseAll(error: QuorateError): void {
+    for (const { refused } of [...this.#topics.values()]) refused?.(error);
+  }
+
   /** The figures for the server's metrics. The counts begin anew. */
   report() {
     const counts = this.#counts;
@@ -127,7 +132,11 @@ export class Handlers {
     const threw = (error: unknown): void => end.failed(this.failureOf(name, error));
     let result: unknown;
     try {
-      result = topic.handler(decodeValue(message.data) as never, message.name);
+      result = topic.handler(
+        decodeValue(message.data) as never,
+        message.name,
+        message.user ?? null,
+      );
       if (typeof (result as PromiseLike<unknown> | null)?.then === 'function') {
         const release = this.#hold(name, topic, bytesOf(message), end);
         this.#running.set(end, Promise.resolve(result).then(end.returned, threw).finally(release));

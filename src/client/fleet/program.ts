@@ -398,6 +398,7 @@ export class Program implements Fleet {
   #refused(info: ErrorInfo): void {
     if (!isFinal(info.code)) return;
     const error = QuorateError.from(info);
+    if (info.code === 'PERMISSION_DENIED') this.#handlers.refuseAll(error);
     if (!this.#sends.refuse(error)) this.#report('this program cannot join again', error);
   }
 

@@ -28,6 +28,9 @@ export interface EntityContext {
   /** The same in each repeat of this call, and in no other call. Use it as the idempotency key of
    * effects outside the storage. */
   readonly callId: string;
+  /** The user of the program that calls, as a handler of messages gets it. Null: it is unknown, or
+   * the alarm runs. For a call from another entity, it is the user of that entity's host. */
+  readonly user: string | null;
   /** Aborted when this program has lost the entity, so that nothing more will be stored. */
   readonly signal: AbortSignal;
 }

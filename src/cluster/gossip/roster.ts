@@ -12,6 +12,7 @@ import type { ClusterMember } from '../../proto/client/member-events.ts';
 import type { MemberInfo } from '../../raft/types.ts';
 import type { Outcome } from '../../replica/api.ts';
 import type { Peers } from '../../replica/links/peers.ts';
+import { root } from '../../state/commands/auth-commands.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import type { Gossip } from './gossip.ts';
 import { gossipTiming } from './gossip-options.ts';
@@ -132,7 +133,7 @@ export class Roster {
     const { zone = null, tags = {}, startedAt = 0 } = gossip.record(peerId) ?? {};
     const health = this.#shown.get(peerId)?.health ?? 'unknown';
     const addresses = peers.addressesOf(peerId);
-    const named = { name, kind: 'server', server: name } as const;
+    const named = { name, kind: 'server', server: name, user: root } as const;
     return { ...named, memberId, peerId, addresses, zone, tags, startedAt, health };
   }
 }

@@ -121,9 +121,14 @@ export class Attachment implements AttachedProgram {
     });
   }
 
-  send(message: Omit<Message, 'sender' | 'to'>, to: string): void {
+  setUser(user: string | undefined): void {
+    if (this.isOpen && user !== this.entry.user) this.#change({ user });
+  }
+
+  send(message: Omit<Message, 'sender' | 'user' | 'to'>, to: string): void {
     const { kind, id, topic, data } = message;
-    this.#hub.route(this, { sender: this.entry.name, kind, id, topic, data }, to);
+    const { name: sender, user } = this.entry;
+    this.#hub.route(this, { user, sender, kind, id, topic, data }, to);
   }
 
   /** Flushes share barriers, so that many of them cost the other servers little. */
@@ -183,9 +188,9 @@ export class Attachment implements AttachedProgram {
     if (isBroadcast && this.#unaware?.servers.has(from)) this.gap();
     const pool = isBroadcast ? 'in' : 'direct';
     if (this.#hub.hasRoom(this, pool)) {
-      const { kind, id, sender: name, topic, data } = message;
+      const { kind, id, sender: name, user = null, topic, data } = message;
       this.#push(
-        { $case: 'message', value: { kind, id, name, topic, data } },
+        { $case: 'message', value: { kind, id, name, user, topic, data } },
         pool,
         bytesOf(message),
       );

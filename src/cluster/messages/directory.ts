@@ -104,10 +104,15 @@ export class Directory {
     const reader: Reader = { changed: null, wake };
     this.#readers.add(reader);
     let told = '';
-    const take = (): MemberChanges | null => {
+    let sawPrograms = false;
+    const take = (seesPrograms: boolean): MemberChanges | null => {
       if (!this.#roster.members.ok) return null;
-      const { changed } = reader;
-      const names = [...(changed ?? this.#homes.keys())];
+      // A reader that does not see programs must not learn either that many have changed.
+      const isFirst = told === '';
+      const isWhole = isFirst || seesPrograms !== sawPrograms || (seesPrograms && !reader.changed);
+      const changed = isWhole ? null : reader.changed;
+      const names = seesPrograms ? [...(changed ?? this.#homes.keys())] : [];
+      sawPrograms = seesPrograms;
       const members = this.servers;
       // The entry of a server's own program is forgotten too, and must not make the server leave.
       const ofServers = new Set(members.map(({ name }) => name));
@@ -115,9 +120,9 @@ export class Directory {
         (name) => (!ofServers.has(name) && this.#programOf(name)) || [],
       );
       const text = JSON.stringify(members);
-      const isNew = changed === null || programs.length > 0 || text !== told;
+      const isNew = isWhole || programs.length > 0 || text !== told;
       [reader.changed, told] = [new Set(), text];
-      return isNew ? { members, programs, isWhole: changed === null } : null;
+      return isNew ? { members, programs, isWhole } : null;
     };
     return { take, stop: () => void this.#readers.delete(reader) };
   }
@@ -161,13 +166,14 @@ export class Directory {
     if (entry !== undefined && entry.kind !== 'program') return null;
     const { members } = this.#roster;
     const server = members.ok ? members.value.find(({ peerId }) => peerId === home) : undefined;
-    const { startedAt = 0, health = 'left', tags: pairs = [] } = entry ?? {};
+    const { startedAt = 0, health = 'left', tags: pairs = [], user = null } = entry ?? {};
     const tags = Object.fromEntries(pairs.map(({ name, value }) => [name, value]));
     const noServer = { memberId: 0, peerId: '', addresses: [], zone: null };
     return {
       name,
       kind: 'program',
       server: server?.name ?? '',
+      user,
       ...noServer,
       tags,
       startedAt,

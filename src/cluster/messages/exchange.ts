@@ -12,7 +12,7 @@ import { WireError } from '../../base/encoding/wire-error.ts';
 import type { Rng } from '../../base/rng.ts';
 import type { ClusterMember } from '../../proto/client/member-events.ts';
 import type { Message } from '../../transport/messages/envelope-codec.ts';
-import { type Notice, noticesCodec, noticesMax } from '../../transport/messages/program-notices.ts';
+import { batchesOf, type Notice, noticesCodec } from '../../transport/messages/program-notices.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import type { Roster } from '../gossip/roster.ts';
 import type { Directory } from './directory.ts';
@@ -171,7 +171,7 @@ export class Exchange {
   }
 
   /** Looks at each message from a server. @returns whether it was for the exchange */
-  received(from: PeerId, { kind, id, topic, data, to }: Message): boolean {
+  received(from: PeerId, { kind, id, topic, data, to, user }: Message): boolean {
     const partner = this.#partners.get(from);
     if (kind === 'reply' || kind === 'failure') {
       if (to !== undefined || id >= barrierIdEnd) return false;
@@ -190,7 +190,7 @@ export class Exchange {
       return true;
     }
     try {
-      for (const notice of noticesCodec.decode(data)) this.#noticed(from, notice);
+      for (const notice of noticesCodec.decode(data)) this.#noticed(from, notice, user);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       if (partner !== undefined) partner.topics = null;
@@ -243,7 +243,7 @@ export class Exchange {
     }
   }
 
-  #noticed(from: PeerId, notice: Notice): void {
+  #noticed(from: PeerId, notice: Notice, user: string | undefined): void {
     const { directory, gap, broke } = this.#deps;
     const partner = this.#partnerOf(from);
     const { telling } = partner;
@@ -258,7 +258,7 @@ export class Exchange {
       for (const name of telling.unnamed) directory.delete(from, name);
     } else if (notice.type === 'program') {
       telling?.unnamed.delete(notice.entry.name);
-      directory.set(from, notice.entry);
+      directory.set(from, { ...notice.entry, user });
     } else if (notice.type === 'forgotten') directory.delete(from, notice.name);
     else if (notice.type === 'topic') {
       if (notice.isWanted && telling === null) this.#markNew(notice.topic);
@@ -276,7 +276,10 @@ export class Exchange {
     this.flush();
     this.#partnerOf(peer);
     const notices: Notice[] = [{ type: 'all', wantsAnswer, isAfterLoss }];
-    for (const entry of directory.at(self).values()) notices.push({ type: 'program', entry });
+    // The programs of one user share a message.
+    for (const entries of Map.groupBy(directory.at(self).values(), ({ user }) => user).values()) {
+      for (const entry of entries) notices.push({ type: 'program', entry });
+    }
     if (this.#flood === 'none') {
       for (const topic of this.#topics.keys())
         notices.push({ type: 'topic', topic, isWanted: true });
@@ -325,9 +328,8 @@ export class Exchange {
     notices: readonly Notice[],
     left?: (count: number) => void,
   ): void {
-    for (let at = 0; at < notices.length; at += noticesMax) {
-      const part = notices.slice(at, at + noticesMax);
-      const message = this.#message('broadcast', 0, noticesCodec.encode(part));
+    for (const { notices: part, user } of batchesOf(notices)) {
+      const message = { ...this.#message('broadcast', 0, noticesCodec.encode(part)), user };
       this.#deps.messenger.send(peers, { message, done: () => left?.(part.length) });
     }
   }

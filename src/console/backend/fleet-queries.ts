@@ -5,6 +5,10 @@
  */
 
 import { hash } from 'node:crypto';
+import type { Authorizer } from '../../api/auth/authorizer.ts';
+import { principalOf } from '../../api/auth/guarded-calls.ts';
+import { visibleMembers, withPermissions } from '../../api/auth/program-access.ts';
+import type { Call } from '../../api/grpc/methods.ts';
 import { failure } from '../../api/quorate/calls.ts';
 import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/methods/browsing.ts';
 import { Slices } from '../../api/quorate/methods/slices.ts';
@@ -23,16 +27,25 @@ const shardKeysMax = 10_000;
 /** The handlers of the console's queries about the fleet, by method name. */
 export function fleetQueries(deps: QueryDeps) {
   return {
-    getFleet: browsing(deps, 'user', membersOf),
+    getFleet: browsing(deps, 'user', (request: NamesRequest, view, call) =>
+      membersOf(request, view, call, deps.authorizer),
+    ),
     getShards: browsing(deps, 'root', shardsOf),
   } satisfies ConsoleMethods;
 }
 
-function membersOf(request: NamesRequest, view: View) {
+async function membersOf(
+  request: NamesRequest,
+  view: View,
+  call: Call<never>,
+  authorizer: Authorizer,
+) {
+  const principal = principalOf(call);
+  await new Promise<void>((then) => withPermissions(authorizer, principal, then));
   const [find, from] = [finderOf(nameOf(request.text)), nameOf(request.from)];
   const { members } = view.replica.roster;
   if (!members.ok) throw failure(members.error);
-  const feed = view.replica.programs.watch(() => {});
+  const feed = visibleMembers(authorizer, principal, () => {});
   const { members: servers = [], programs = [] } = feed.take() ?? {};
   feed.stop();
   const all = [

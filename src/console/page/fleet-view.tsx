@@ -50,7 +50,7 @@ function Members({ members, next }: Fleet): VNode {
   return (
     <>
       <Table label="List of programs" heads={heads} empty="There are no such programs.">
-        {members.map(({ name, server, health, startedAt, tags }) => (
+        {members.map(({ name, server, user, health, startedAt, tags }) => (
           <tr key={name}>
             <th scope="row" class="mono">
               <a href={only(utf8Text(name))}>{shownName(utf8Text(name))}</a>
@@ -58,6 +58,7 @@ function Members({ members, next }: Fleet): VNode {
             <td>
               {server ? 'program' : 'server'}
               {server && <small>connected to {server}</small>}
+              {server && user !== null && <small>user {shownName(utf8Text(user))}</small>}
             </td>
             <td>
               <Badge tone={health === 'alive' ? 'good' : health === 'dead' ? 'bad' : 'plain'}>

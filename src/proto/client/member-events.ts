@@ -16,6 +16,10 @@ export interface ClusterMember {
   readonly kind: 'server' | 'program';
   /** The name of the server that a program uses; a server's own. A move is no event. */
   readonly server: string;
+  /** The user that a program has proved to its server, or `root` for the secret and for a server.
+   * Null: it has proved none, or a server of 0.3.0 has left it out. Unlike its label and its tags,
+   * a program cannot choose it. */
+  readonly user: string | null;
   readonly memberId: number;
   readonly peerId: string;
   /** The addresses at which the server is reached, `host:port`. */
@@ -32,7 +36,7 @@ export interface ClusterMember {
 export interface MemberEvent {
   /**
    * - `join`: the member runs, and is new to this reader or has left before.
-   * - `update`: its tags have changed, or it has restarted before a failure was noticed.
+   * - `update`: it has other tags or another user, or has restarted before a failure was noticed.
    * - `fail`: it does not answer.
    * - `recover`: it answers again after `fail`. For the reader's own member, also without `fail`:
    *   the reader may have missed broadcasts.
@@ -113,7 +117,7 @@ function changeOf(told: ClusterMember | undefined, now: ClusterMember): MemberEv
   if (now.health === 'dead') return told.health === 'alive' ? 'fail' : null;
   if (told.health === 'dead') return 'recover';
   const isSameRun = told.memberId === now.memberId && told.startedAt === now.startedAt;
-  return isSameRun && areEqual(told.tags, now.tags) ? null : 'update';
+  return isSameRun && told.user === now.user && areEqual(told.tags, now.tags) ? null : 'update';
 }
 
 function areEqual(some: Tags, others: Tags): boolean {

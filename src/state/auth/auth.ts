@@ -49,6 +49,11 @@ const noUser: ErrorInfo = {
 
 const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the role root' };
 
+const noTopic: ErrorInfo = {
+  code: 'PERMISSION_DENIED',
+  message: 'no role of this user has a permission for any topics',
+};
+
 /** The merged permissions of all roles of one user, with cached results of expensive checks. */
 class Rights {
   /** Caches the groups from which the user may consume. One lease may hold records of thousands. */
@@ -62,6 +67,11 @@ class Rights {
 
   constructor(permissions: readonly Permission[]) {
     this.#permissions = permissions;
+  }
+
+  /** Whether the user may read or write any name of a namespace. */
+  hasAny(space: Space): boolean {
+    return this.spans('read', space).spans.length + this.spans('write', space).spans.length > 0;
   }
 
   /** The ranges of names that the user may read, or write. @param space the namespace. @default
@@ -138,6 +148,7 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     if (user.roles.includes(root)) return null;
     if (need === 'root') return notRoot;
     const rights = this.#rightsOf(user);
+    if (need === 'anyTopic') return rights.hasAny('topics') ? null : noTopic;
     const missing = withEachLeaseOnce(need).find((one) => !this.#allows(rights, one));
     return missing === undefined ? null : notPermitted(missing);
   }

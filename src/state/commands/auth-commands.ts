@@ -173,9 +173,9 @@ export type Access = { readonly access: 'read' | 'write' } & (
   | { readonly lease: LeaseId | 'all' }
 );
 
-/** The authorization that a request needs: the role root, or a login plus every access in a
- * list. */
-export type Need = 'root' | readonly Access[];
+/** The authorization that a request needs: the role root, a permission for any topic, or a login
+ * plus every access in a list. */
+export type Need = 'root' | 'anyTopic' | readonly Access[];
 
 /** Read-only access to users and roles, with the check of permissions. */
 export interface AuthView {
@@ -306,7 +306,7 @@ export type AuthReply = UnionOf<'kind', typeof authReplies>;
  * keys, streams or znodes that the request writes, or else the first range that it reads. */
 export function mainRangeOf(need: Need): NameRange | undefined {
   let read: NameRange | undefined;
-  for (const one of need === 'root' ? [] : need) {
+  for (const one of typeof need === 'string' ? [] : need) {
     if (!('range' in one) || one.range.space === 'groups' || one.range.space === 'actions')
       continue;
     if (one.access === 'write') return one.range;

@@ -20,6 +20,7 @@ import {
 } from '../../base/encoding/format.ts';
 import { nameBytesMax, peerIdBytesMax } from '../../base/encoding/text-limits.ts';
 import { messageBytesMax, topicBytesMax } from '../../base/limits.ts';
+import { authName, authNameBytesMax } from '../../state/commands/auth-commands.ts';
 import { frameCodec } from './frame-codec.ts';
 
 /** The most receivers of one frame, and the size of the entry of each, bytes. */
@@ -27,7 +28,7 @@ const receiversMax = 1024;
 const receiverBytes = 21;
 
 /** The most bytes of a frame besides its data and its receivers. */
-const headerBytesMax = 1024;
+const headerBytesMax = 1024 + authNameBytesMax;
 
 /** Largest frame, bytes. */
 export const envelopeBytesMax = messageBytesMax + headerBytesMax + receiversMax * receiverBytes;
@@ -36,6 +37,9 @@ export const envelopeBytesMax = messageBytesMax + headerBytesMax + receiversMax 
 export interface Message {
   /** The name of the program that has sent it. */
   readonly sender: string;
+  /** The user that the sender has proved to its server. Of notices: the user of their programs.
+   * A server of 0.3.0 cannot read a frame that has one. @default unknown */
+  readonly user?: string | undefined;
   readonly kind: 'broadcast' | 'call' | 'reply' | 'failure' | 'probe';
   /** The program that a call or an answer is for. @default the one that embeds the server */
   readonly to?: string | undefined;
@@ -46,8 +50,8 @@ export interface Message {
 }
 
 /** The memory of a message that waits, bytes. The addition stands for its objects. */
-export function bytesOf({ topic, data }: Message): number {
-  return 256 + topic.length + data.length;
+export function bytesOf({ user = '', topic, data }: Message): number {
+  return 256 + user.length + topic.length + data.length;
 }
 
 /** The work for a message, in bytes that take as long to encrypt and copy. Windows and turns of the
@@ -70,6 +74,7 @@ const route = { from: peerId, to: peerId, hops: u8 };
 
 const content = {
   message: record<Message>({
+    user: added(authName),
     sender: text(nameBytesMax, 'a name'),
     kind: word(['broadcast', 'call', 'reply', 'failure', 'probe']),
     to: added(text(nameBytesMax, 'a name')),

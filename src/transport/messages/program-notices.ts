@@ -20,7 +20,7 @@ import { messageBytesMax, topicBytesMax } from '../../base/limits.ts';
 import { frameCodec } from './frame-codec.ts';
 
 /** The most notices in one message. A thousand programs with the largest tags fit. */
-export const noticesMax = 1000;
+const noticesMax = 1000;
 
 /** What a server knows about a program that is connected to it, or was. */
 export interface ProgramEntry {
@@ -32,11 +32,14 @@ export interface ProgramEntry {
   readonly kind: 'program' | 'caller' | 'server';
   readonly health: 'alive' | 'dead' | 'left';
   readonly tags: readonly { readonly name: string; readonly value: string }[];
+  /** The user that the program has proved. It travels as the `user` of the message with the notice,
+   * because servers of 0.3.0 must be able to read the notice itself. @default unknown */
+  readonly user?: string | undefined;
 }
 
 const name = text(nameBytesMax, 'a name');
 
-const entry = record<ProgramEntry>({
+const entry = record<Omit<ProgramEntry, 'user'>>({
   name,
   epoch: u64,
   startedAt: u64,
@@ -57,7 +60,29 @@ const bodies = {
 };
 
 /** One change of a server's programs or topics. */
-export type Notice = UnionOf<'type', typeof bodies>;
+export type Notice =
+  | Exclude<UnionOf<'type', typeof bodies>, { type: 'program' }>
+  | { readonly type: 'program'; readonly entry: ProgramEntry };
+
+/** Divides notices into those of single messages, in order. The programs of each have one user. */
+export function* batchesOf(all: readonly Notice[]) {
+  let batch: { notices: Notice[]; user?: string | undefined } = { notices: [] };
+  let hasProgram = false;
+  for (const notice of all) {
+    const hasOtherUser =
+      notice.type === 'program' && hasProgram && notice.entry.user !== batch.user;
+    if (hasOtherUser || batch.notices.length === noticesMax) {
+      yield batch;
+      batch = { notices: [] };
+      hasProgram = false;
+    }
+    batch.notices.push(notice);
+    if (notice.type !== 'program') continue;
+    batch.user = notice.entry.user;
+    hasProgram = true;
+  }
+  if (batch.notices.length > 0) yield batch;
+}
 
 /** Encodes and decodes the data of a message with notices. */
 export const noticesCodec = frameCodec(

@@ -222,6 +222,19 @@ async function columnsOf(
   const [expired, deleted] = [await again(old), await again(revoked)];
   const token = await expiredToken(stage);
   return async (needs) => {
+    if (needs === 'any topic') {
+      const all = allBut('');
+      const lacking = await user(
+        'no topic',
+        all.filter(({ space }) => space !== 'topics'),
+      );
+      const topics = rangeOfNames({ on: 'topics', name: text('t'), isPrefix: false });
+      const having = [
+        await user('reader', [{ access: 'read', ...topics }]),
+        await user('writer', [{ access: 'write', ...topics }]),
+      ];
+      return [[anonymous], [lacking], having, [{ ...expired, token }], [deleted]];
+    }
     const isOfRole = /^(read|write) /.test(needs);
     const isOfRoot = needs === 'root' || needs === 'a server';
     const lacking: Who[] = [];

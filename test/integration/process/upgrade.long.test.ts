@@ -189,6 +189,9 @@ test('embedded programs of both versions get the messages of each other', async 
     await server.broadcast('topic', 'all');
     for (const name of ['old', 'young']) assert.is(await server.call(name, 'topic', 'one'), name);
   }
+  young.handle('who', (_data, _from, user) => user);
+  await young.flush();
+  assert.equal([await old.call('young', 'who'), await young.call('young', 'who')], [null, 'root']);
   const from = (name: string) => got.filter((one) => one.endsWith(name)).sort();
   for (const name of ['old', 'young']) {
     const expected = ['old all', 'old one', 'young all', 'young one'];

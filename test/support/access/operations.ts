@@ -9,7 +9,8 @@ import type { Names } from '../../../src/state/commands/permission-names.ts';
 import { text } from '../state/fixtures.ts';
 import type { Request } from '../zookeeper/zk-codec.ts';
 
-/** `nothing`, `a login`, `root`, `a server`, or permissions such as `read key, write stream`. */
+/** `nothing`, `a login`, `root`, `a server`, `any topic`, or permissions such as `read key, write
+ * stream`. */
 export type Needs = string;
 
 /** What an operation needs, and its request. */
@@ -99,7 +100,7 @@ export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   ConfirmedStatus: ['a login', {}],
   Members: ['a login', {}],
   WatchMembers: ['a login', {}],
-  Join: ['a login', { steps: [{ hello: { label: 'p', kind: 'caller', token: 't' } }] }],
+  Join: ['any topic', { steps: [{ hello: { label: 'p', kind: 'caller', token: 't' } }] }],
   Plan: ['a login', {}],
   Why: ['a login', nobody],
   History: ['a login', {}],

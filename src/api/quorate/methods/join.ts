@@ -2,7 +2,8 @@
  * The method Join: checks each step of a program, and passes it to the cluster's messages. It needs
  * no leader, so it goes by the last permissions that this server knows.
  *
- * Invariant: a program sends only to topics that it may write, and gets only those it may read.
+ * Invariants: a program sends only to topics that it may write, and gets only those it may read.
+ * Its user is the one that its connection has proved, whatever it says.
  */
 
 import type { ErrorInfo } from '../../../base/errors.ts';
@@ -20,6 +21,7 @@ import { labelPattern, programName } from '../../../transport/network/program-na
 import { Reservation } from '../../admission/client-memory.ts';
 import type { Principal } from '../../auth/authorizer.ts';
 import { principalFor } from '../../auth/guarded-calls.ts';
+import { mustLearnPermissions, programsDenial } from '../../auth/program-access.ts';
 import type { Backend } from '../../common/api.ts';
 import { type Call, isFull, type MessageReceiver } from '../../grpc/methods.ts';
 import {
@@ -107,13 +109,15 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     ] as const;
     const kind = oneOf('kind', wanted, kinds);
     if (!labelPattern.test(label)) throw badRequest('a label has 1 to 64 letters, digits or _ . -');
-    if (!this.principal.isRoot && !local.hasCaughtUp && replica.leaderless() === null) {
+    if (mustLearnPermissions(authorizer, this.principal)) {
       local.catchUp(() => {});
       throw failure({ code: 'BEHIND', message: 'this server is still learning the permissions' });
     }
-    const denial = authorizer.decide(this.principal, 'Join', this.#loginError());
+    const denial = authorizer.decide(this.principal, 'Join', programsDenial(this.principal));
     if (denial !== null) throw failure(denial);
-    const program = { ...hello, kind, name: programName(label, token), tags: tagsOf(hello.tags) };
+    const name = programName(label, token);
+    const user = this.principal.provenUser;
+    const program = { ...hello, kind, name, user, tags: tagsOf(hello.tags) };
     const attached = replica.programs.attach(program, {
       isFull: () => isFull(call, queuedBytesMax),
       send: (event) => this.#send(event),
@@ -123,11 +127,18 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     if ('code' in attached) throw failure(attached);
     this.#program = attached;
     this.#pong();
-    this.#stopChecks = replica.onAuthChanged(() => {
-      const error = this.#loginError();
-      if (error !== null) return this.#fail(error);
-      for (const topic of this.#topics.keys()) this.#checkTopic(attached, topic);
-    });
+    this.#stopChecks = replica.onAuthChanged(() => this.#checkAgain(attached));
+  }
+
+  #checkAgain(program: AttachedProgram): void {
+    const loginError = this.principal.denial(() => []);
+    if (loginError !== null) return this.#fail(loginError);
+    // A host of entities gives up its shards when it hears that its topic is refused.
+    for (const topic of this.#topics.keys()) this.#checkTopic(program, topic);
+    const denial = programsDenial(this.principal);
+    if (denial === null) return program.setUser(this.principal.provenUser);
+    this.#events.flush();
+    this.#fail(denial);
   }
 
   #step(program: AttachedProgram, step: Exclude<Step, { $case: 'hello' }>): void {
@@ -147,7 +158,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
       case 'broke':
         return program.broke(step.value);
       case 'watch':
-        this.#members ??= reportMembers(this.#backend, this.#call, (value) => {
+        this.#members ??= reportMembers(this.#backend, this.principal, this.#call, (value) => {
           this.#send({ $case: 'members', value });
         });
         return;
@@ -216,10 +227,6 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
 
   #denial(access: typeof toRead, topic: string): ErrorInfo | null {
     return this.principal.denial(() => [access(named('topics', topic))]);
-  }
-
-  #loginError(): ErrorInfo | null {
-    return this.principal.denial(() => []);
   }
 
   #send(event: ProgramEvent): void {

@@ -7,6 +7,9 @@
 
 import type { MemberChanges } from '../../../proto/client/member-events.ts';
 import { forRemote } from '../../../proto/client/remote-view.ts';
+import type { Principal } from '../../auth/authorizer.ts';
+import { principalOf } from '../../auth/guarded-calls.ts';
+import { visibleMembers, withPermissions } from '../../auth/program-access.ts';
 import type { Backend } from '../../common/api.ts';
 import { type Call, isFull } from '../../grpc/methods.ts';
 import { grpcError, type Methods, queuedBytesMax } from '../calls.ts';
@@ -18,16 +21,22 @@ export function watchMembersMethod(backend: Backend): Methods['watchMembers'] {
     handle: (_, call) => {
       const { members } = backend.replica.roster;
       if (!members.ok) return call.fail(grpcError(members.error));
-      const { report, stop } = reportMembers(backend, call, (changes) => call.send(changes));
-      call.onDrained(report);
-      call.onCancelled(stop);
+      const principal = principalOf(call);
+      withPermissions(backend.authorizer, principal, () => {
+        if (call.isClosed) return;
+        const send = (changes: MemberChanges) => call.send(changes);
+        const { report, stop } = reportMembers(backend, principal, call, send);
+        call.onDrained(report);
+        call.onCancelled(stop);
+      });
     },
   };
 }
 
 /** Sends the members, and then their changes. Call `report` when the call has drained. */
 export function reportMembers<Response>(
-  { replica }: Backend,
+  { authorizer }: Backend,
+  principal: Principal,
   call: Call<Response>,
   send: (changes: MemberChanges) => void,
 ) {
@@ -38,7 +47,7 @@ export function reportMembers<Response>(
     const { isOnThisHost } = call.client;
     send(isOnThisHost ? changes : { ...changes, members: changes.members.map(forRemote) });
   };
-  const feed = replica.programs.watch(report);
+  const feed = visibleMembers(authorizer, principal, report);
   report();
   return { report, stop: feed.stop };
 }
