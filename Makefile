@@ -93,7 +93,7 @@ endef
 
 .NOTPARALLEL:
 .PHONY: help run-server cluster kill-leader demo failover-test stale-read-demo test test-long check \
-  check-code check-types check-lint check-proto check-package sim mutants lab compat soak soak-report install \
+  check-code check-types check-lint check-proto check-package sim mutants meter lab compat soak soak-report install \
   build program generated fix bench deb executable release audit site site-preview check-workflows clean
 
 help:
@@ -103,7 +103,7 @@ help:
 	@echo "A second server: make run-server SERVER_ID=server2 PORT=5556 PEERS=localhost:5555"
 	@echo "  more options: HOST ADVERTISE SECRET=FILE OPEN=1 DATA CLUSTER ZONE EXPECT LEADER=1 MDNS=0 METRICS"
 	@echo "  LOG_LEVEL ELECTION_TIMEOUT_MIN ELECTION_TIMEOUT_MAX HEARTBEAT_INTERVAL MAX_MISSED_HEARTBEATS"
-	@echo "More targets: sim mutants lab compat soak soak-report (docs/dev/testing.md), bench-compare"
+	@echo "More targets: sim mutants meter lab compat soak soak-report (docs/dev/testing.md), bench-compare"
 	@echo "  (docs/design/performance.md), deb executable (docs/deploy), stale-read-demo,"
 	@echo "  release audit (docs/dev/releases.md), site-preview"
 
@@ -175,6 +175,9 @@ sim: generated
 
 mutants: test-packages $(for_long)
 	@exec node test/mutants/run.ts $(call flag,--jobs,$(JOBS)) $(only)
+
+meter: generated
+	@exec node test/meter/run.ts $(if $(RECORD),--record) $(only)
 
 lab: build test-packages
 	@exec node test/lab/run.ts $(call flag,--scenario,$(SCENARIO)) \

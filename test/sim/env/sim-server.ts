@@ -9,6 +9,7 @@ import { crc32 } from 'node:zlib';
 import type { Front } from '../../../src/api/common/front.ts';
 import type { PeerAddresses } from '../../../src/base/encoding/address-list.ts';
 import type { Log } from '../../../src/base/log.ts';
+import type { Meters } from '../../../src/base/metrics/meters.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import type {
   BootstrapPlan,
@@ -122,6 +123,8 @@ export interface ServerDeps {
   readonly events: ServerEvents;
   /** How late its event loop seems to run, milliseconds. @default 0 */
   readonly loopDelayMillis?: () => number;
+  /** @default the server counts nothing for its metrics */
+  readonly meters?: Meters | undefined;
 }
 
 /** One run of a server. */
@@ -305,6 +308,7 @@ export class SimServer {
         clock,
         log,
         rng: new Rng(rng.uint32() * 0x10_0000 + rng.below(0x10_0000)),
+        meters: this.#deps.meters,
         transport,
         directory: this.#dataDirectory(),
         gossip: {

@@ -4,6 +4,7 @@
  */
 
 import { silentLog } from '../../../src/base/log.ts';
+import { Meters } from '../../../src/base/metrics/meters.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
 import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.ts';
@@ -13,6 +14,7 @@ import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import { demand } from '../checkers/violation.ts';
 import { calmSwarm } from '../scenarios/many-servers.ts';
+import type { Swarm } from '../swarm.ts';
 import { Trace } from '../trace.ts';
 import { DiskContents } from './disk-contents.ts';
 import { Network } from './network.ts';
@@ -22,8 +24,6 @@ import { SimDisk } from './sim-disk.ts';
 import { SimProcess } from './sim-process.ts';
 import { Home, openSecrets, SimSecrets } from './sim-secrets.ts';
 import { SimServer } from './sim-server.ts';
-
-const swarm = calmSwarm(3);
 
 /** The command of a server. */
 export interface ServerCommand {
@@ -38,6 +38,8 @@ export interface ServerCommand {
   readonly expect?: number;
   /** `found`: it is given no secret, as by default. Otherwise its key. @default it is open */
   readonly secret?: string;
+  /** Whether the server counts for its metrics, as a real one does. @default false */
+  readonly hasMeters?: boolean;
   /** Called before the server creates a cluster. @default nothing is checked */
   readonly creates?: (server: UncheckedServer) => void;
 }
@@ -48,10 +50,12 @@ export class LocalNetwork {
   readonly trace = new Trace(this.scheduler, 400);
   readonly rng: Rng;
   readonly network: Network;
+  readonly swarm: Swarm;
   #hosts = 0;
   #processes = 0;
 
-  constructor(seed: number) {
+  constructor(seed: number, swarm = calmSwarm(3)) {
+    this.swarm = swarm;
     this.rng = new Rng(seed);
     const { scheduler, trace, rng } = this;
     this.network = new Network(swarm.network, { scheduler, rng, gossipRng: rng, trace });
@@ -88,6 +92,8 @@ export class UncheckedServer {
   readonly records: BootstrapRecord[] = [];
   home = new Home();
   secrets = openSecrets();
+  /** The meters of the last start, if its command asks for them. */
+  meters: Meters | undefined;
   #heardBefore: readonly Neighbour[] = [];
   #foundBefore: readonly string[] = [];
   readonly #local: LocalNetwork;
@@ -114,6 +120,11 @@ export class UncheckedServer {
     return this.#process !== null;
   }
 
+  /** The process of the server; null: the server is down. */
+  get process(): SimProcess | null {
+    return this.#process;
+  }
+
   get status(): ClusterStatus | null {
     return this.replica?.status() ?? null;
   }
@@ -124,7 +135,7 @@ export class UncheckedServer {
 
   start(): void {
     if (this.isUp) return;
-    const { scheduler, network, rng, trace } = this.#local;
+    const { scheduler, network, rng, trace, swarm } = this.#local;
     const {
       name,
       address,
@@ -148,6 +159,7 @@ export class UncheckedServer {
     this.secrets = secrets;
     const process = new SimProcess(address, this.#local.nextProcess(), scheduler);
     const disk = new SimDisk(this.#contents, { ...swarm.disk }, process, rng);
+    this.meters = this.command.hasMeters ? new Meters(process) : undefined;
     trace.event(`${address} (${name}) starts`);
     const server = new SimServer(
       {
@@ -166,6 +178,7 @@ export class UncheckedServer {
         rng,
         gossipRng: rng,
         log: silentLog,
+        meters: this.meters,
         events: this.#events(process),
       },
     );
@@ -184,7 +197,7 @@ export class UncheckedServer {
   /** Kills the server, and loses what its disk has not synced. */
   cutPower(): void {
     this.kill();
-    this.#contents.powerCut(this.#local.rng, swarm.disk.names);
+    this.#contents.powerCut(this.#local.rng, this.#local.swarm.disk.names);
   }
 
   kill(): void {
