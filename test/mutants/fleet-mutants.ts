@@ -92,6 +92,22 @@ export const fleetMutants: readonly Mutant[] = [
     why: 'a program that has died with its server is listed as alive for ever',
   },
   {
+    name: 'large-event-only-for-own-clients',
+    file: 'src/client/socket-io/link.ts',
+    from: '    assertFits(note);\n',
+    to: '',
+    killer: { file: 'integration/fleet/socket-io-members.long.test.ts', test: 'or emit throws' },
+    why: 'a large event reaches only the clients of the program that emits it',
+  },
+  {
+    name: 'member-without-an-adapter-asked',
+    file: 'src/client/socket-io/peers.ts',
+    from: 'runs, tags[this.#tag] === version)',
+    to: 'runs, true)',
+    killer: { file: 'integration/fleet/socket-io-members.long.test.ts', test: 'do not wait for' },
+    why: 'a busy program of another application makes acknowledgements time out',
+  },
+  {
     name: 'programs-of-two-users-in-one-message',
     file: 'src/transport/messages/program-notices.ts',
     from: 'if (hasOtherUser || batch',

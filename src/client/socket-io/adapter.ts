@@ -1,6 +1,7 @@
 /**
  * The entry point `quorate/socket.io`: an adapter that connects the Socket.IO servers of a fleet by
- * its messages. An event for one room goes only to the programs with a client in that room.
+ * its messages. Each event goes to all programs with an adapter, and each of them picks its own
+ * clients. So joining a room is a local step, which takes effect at once.
  *
  * Invariant: all clients get the events of one server in the order in which it emitted them, and
  * with the same content, whichever server they are connected to.
@@ -8,14 +9,16 @@
 
 import { randomUUID } from 'node:crypto';
 import { Adapter, type BroadcastOptions, type Room } from 'socket.io-adapter';
+import { topicBytesMax } from '../../base/limits.ts';
 import type { Fleet } from '../types/fleet-shapes.ts';
 import { type Codec, codecOf, type Packet, type Parser, type Parts } from './codec.ts';
-import { Link, type Note } from './link.ts';
+import { assertFits, Link, type Note } from './link.ts';
+import type { Member } from './peers.ts';
 
 /** Options of `createAdapter`. */
 export interface AdapterOptions {
-  /** The topic of the messages, with which those of rooms begin too. Applications that share a
-   * cluster need different topics. @default 'socket.io' */
+  /** The topic of the messages. Applications that share a cluster need different topics.
+   * @default 'socket.io' */
   readonly topic?: string | undefined;
   /** Called if an event of this program, or one for it, may have been lost. @default prints the
    * first error of each ten seconds */
@@ -55,16 +58,14 @@ const askMillis = 5000;
 /** An answer takes no more sockets when it has this many bytes: a quarter of a message. */
 const pageBytes = 512 * 1024;
 
-/** The longest topic, bytes, which leaves room for the names of rooms. */
-const topicBytesMax = 233;
-
 /** The shortest time between two printed errors, milliseconds. A flood has one for each message. */
 const printMillis = 10_000;
 
 /**
  * Makes an adapter for `io.adapter()`.
  * @param server an embedded server, or a client that has joined
- * @throws Error from `io.adapter()` if Socket.IO's `connectionStateRecovery` is on
+ * @throws Error from `io.adapter()` if Socket.IO's `connectionStateRecovery` is on, or if the
+ *   member has no room for the tag by which other adapters find it
  * @example
  * io.adapter(createAdapter(server));
  */
@@ -82,7 +83,7 @@ export function createAdapter(
   if (Buffer.byteLength(topic) > topicBytesMax) {
     throw new TypeError(`the topic of an adapter has at most ${topicBytesMax} bytes`);
   }
-  const link = new Link(server, topic, onError);
+  const link = new Link(server as Member, topic, onError);
   // Socket.IO calls it with `new`, which an arrow function does not allow.
   return function adapterOf(namespace) {
     return new FleetAdapter(namespace as Namespace, link);
@@ -94,15 +95,10 @@ class FleetAdapter extends Adapter {
   readonly #namespace: Namespace;
   readonly #link: Link;
   readonly #codec: Codec;
-  readonly #topics = new Map<Room, string>();
-  /** The rooms that this adapter has told the others to put clients into, and how often, until they
-   * have confirmed that. Their topics may not be known before. */
-  readonly #filling = new Map<Room, number>();
   /** For each event that awaits acknowledgements: who takes them if it is this adapter's, and
    * otherwise how many clients have got it here. */
   readonly #requests = new Map<string, number | ((answer: unknown) => void)>();
   #isAwaitingAcks = false;
-  #isClosed = false;
 
   constructor(namespace: Namespace, link: Link) {
     if (namespace.server.opts?.connectionStateRecovery) {
@@ -116,35 +112,7 @@ class FleetAdapter extends Adapter {
   }
 
   override close(): void {
-    this.#isClosed = true;
-    for (const room of this.#topics.keys()) this.#follow(room);
     this.#link.remove(this.#namespace.name, this);
-  }
-
-  /** A program that awaits `socket.join` waits until the other programs send the room's events. */
-  override addAll(id: string, rooms: Set<Room>): Promise<void> {
-    void super.addAll(id, rooms);
-    for (const room of rooms) this.#follow(room);
-    const { fleet, onError } = this.#link;
-    // Most programs await no join, and then no server has to confirm anything.
-    const flush = () => fleet.flush().catch(onError);
-    return {
-      // biome-ignore lint/suspicious/noThenProperty: it is a promise that begins when it is awaited
-      then: (...handlers) => flush().then(...handlers),
-      catch: (handler) => flush().catch(handler),
-      finally: (handler) => flush().finally(handler),
-    } as Promise<void>;
-  }
-
-  override del(id: string, room: Room): void {
-    void super.del(id, room);
-    this.#follow(room);
-  }
-
-  override delAll(id: string): void {
-    const rooms = [...(this.sids.get(id) ?? [])];
-    super.delAll(id);
-    for (const room of rooms) this.#follow(room);
   }
 
   override broadcast(packet: Packet, options: BroadcastOptions): void {
@@ -184,24 +152,15 @@ class FleetAdapter extends Adapter {
   override async serverCount(): Promise<number> {
     const isForAcks = this.#isAwaitingAcks;
     this.#isAwaitingAcks = false;
-    return isForAcks ? 1 : 1 + (await this.#askAll({ type: 'count', request: '' })).length;
+    if (isForAcks) return 1;
+    const note = this.#noteOf({ type: 'count', request: '' });
+    const others: unknown[] = [];
+    await this.#link.askAll(async (call) => others.push(...(await call(note))), askMillis);
+    return 1 + others.length;
   }
 
   override addSockets(options: BroadcastOptions, rooms: Room[]): void {
-    if (!options.flags?.local) {
-      this.#tell({ type: 'addSockets', target: targetOf(options), rooms });
-      const count = (change: number): void => {
-        for (const room of rooms) {
-          const count = (this.#filling.get(room) ?? 0) + change;
-          if (count > 0) this.#filling.set(room, count);
-          else this.#filling.delete(room);
-        }
-      };
-      count(1);
-      void this.#askAll({ type: 'count', request: '' })
-        .catch(this.#link.onError)
-        .finally(() => count(-1));
-    }
+    if (!options.flags?.local) this.#tell({ type: 'addSockets', target: targetOf(options), rooms });
     super.addSockets(options, rooms);
   }
 
@@ -241,11 +200,13 @@ class FleetAdapter extends Adapter {
       wantsAck,
     } as const;
     if (!wantsAck) return this.#tell(body);
+    const note = this.#noteOf(body);
+    assertFits(note);
     const answers: unknown[] = [];
     const add = (all: unknown[]) =>
       answers.push(...all.map((parts) => this.#valueOf(parts as Parts)));
     this.#link
-      .askAll((call) => call(this.#noteOf(body)).then(add), askMillis, false)
+      .askAll((call) => call(note).then(add), askMillis, false)
       .then(
         () => null,
         (error) => error,
@@ -280,6 +241,8 @@ class FleetAdapter extends Adapter {
 
   /** Gives this program's clients the event of another. */
   #emit({ target, parts, request }: Extract<Body, { type: 'event' }>, from: string): void {
+    // Most events of rooms are for the clients of other programs, and need not be decoded.
+    if (target.rooms.length > 0 && !target.rooms.some((room) => this.rooms.has(room))) return;
     const [packet, options] = [this.#codec.decode(parts), optionsOf(target)];
     if (request === undefined) return super.broadcast(packet, options);
     const { fleet, topic, onError } = this.#link;
@@ -325,32 +288,8 @@ class FleetAdapter extends Adapter {
     return page;
   }
 
-  /** Takes or gives up the topic of a room, by whether it has clients here. */
-  #follow(room: Room): void {
-    const known = this.#topics.get(room);
-    const isWanted = this.rooms.has(room) && !this.#isClosed;
-    if (isWanted === (known !== undefined)) return;
-    const topic = known ?? this.#link.topicOf(this.#namespace.name, room);
-    if (isWanted) this.#topics.set(room, topic);
-    else this.#topics.delete(room);
-    this.#link.count(topic, isWanted ? 1 : -1);
-  }
-
   #tell(body: Body): void {
-    const link = this.#link;
-    const [room, other] = 'target' in body ? body.target.rooms : [];
-    const isForAll = room === undefined || other !== undefined || this.#filling.has(room);
-    const topic = isForAll ? link.topic : link.topicOf(this.#namespace.name, room);
-    link.fleet.broadcast(topic, this.#noteOf(body)).catch(link.onError);
-  }
-
-  async #askAll(body: Body): Promise<unknown[]> {
-    const all: unknown[] = [];
-    await this.#link.askAll(
-      async (call) => all.push(...(await call(this.#noteOf(body)))),
-      askMillis,
-    );
-    return all;
+    this.#link.tell(this.#noteOf(body));
   }
 
   #keep(request: string, value: number | ((answer: unknown) => void), millis: number): void {

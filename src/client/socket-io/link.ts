@@ -1,16 +1,23 @@
 /**
- * Connects the adapters of one program to those of the others: the topics of rooms, the list of
- * members, and questions to all of them.
+ * Connects the adapters of one program to those of the others, by one topic: notes for all of them,
+ * and questions to all of them.
  *
- * Invariant: a question ends with the answer of every member that runs, or with an error.
+ * Invariants: a question ends with the answer of every member that runs an adapter, or with an
+ * error. A note that is too large is refused before anybody gets it.
  */
 
-import { hash } from 'node:crypto';
-import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
-import type { Fleet } from '../types/fleet-shapes.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import { messageBytesMax } from '../../base/limits.ts';
+import { type Member, Peers, probe, version } from './peers.ts';
 
 /** The pause before a question is repeated, milliseconds. */
 const retryMillis = 50;
+
+/** The most bytes that the encoding of a message adds to one value or name. */
+const valueBytes = 16;
+
+/** The values of a note are this deep at most: in a list, in its target. */
+const noteDepth = 3;
 
 /** What one adapter tells or asks the others of its namespace. */
 export interface Note {
@@ -28,19 +35,16 @@ export interface Receiver {
 }
 
 export class Link {
-  readonly fleet: Fleet;
+  readonly fleet: Member;
   readonly topic: string;
   readonly onError: (error: unknown) => void;
   /** The adapters by namespace. A program may have several servers of Socket.IO. */
   readonly #adapters = new Map<string, Set<Receiver>>();
-  /** The topics of the rooms with clients here, and how many adapters have each. */
-  readonly #rooms = new Map<string, { count: number; readonly remove: () => void }>();
-  readonly #members = new Set<string>();
-  /** Resolves when `#members` is complete for the first time; null: it is. */
-  #listed: Promise<void> | null = null;
+  /** Null: the program has no adapter now. */
+  #peers: Peers | null = null;
   #stop = (): void => {};
 
-  constructor(fleet: Fleet, topic: string, onError: (error: unknown) => void) {
+  constructor(fleet: Member, topic: string, onError: (error: unknown) => void) {
     this.fleet = fleet;
     this.topic = topic;
     this.onError = onError;
@@ -58,24 +62,14 @@ export class Link {
     if (this.#adapters.size === 0) this.#stop();
   }
 
-  /** The topic of a room. It is a hash, because a room may have any name, of any length. */
-  topicOf(namespace: string, room: unknown): string {
-    const digest = hash('sha256', JSON.stringify([namespace, room]), 'base64url');
-    return `${this.topic}/${digest.slice(0, 22)}`;
-  }
-
-  /** Counts an adapter that gets its first client in a room (1), or loses its last (-1). */
-  count(topic: string, change: 1 | -1): void {
-    const make = () => ({ count: 0, remove: this.fleet.handle(topic, this.#received) });
-    const room = this.#rooms.getOrInsertComputed(topic, make);
-    room.count += change;
-    if (room.count > 0) return;
-    room.remove();
-    this.#rooms.delete(topic);
+  /** Sends a note to all adapters. @throws RangeError if it does not fit into a message */
+  tell(note: Note): void {
+    assertFits(note);
+    this.fleet.broadcast(this.topic, note).catch(this.onError);
   }
 
   /**
-   * Runs `ask` for each member, this one too.
+   * Runs `ask` for each member with an adapter, this one too.
    * @param ask gets a function that asks this member, and returns the answers of its adapters
    * @param isRepeatable whether a question may be asked again that may have been heard
    */
@@ -85,30 +79,30 @@ export class Link {
     isRepeatable = true,
   ): Promise<void> {
     const signal = AbortSignal.timeout(timeoutMillis);
+    const peers = this.#peers;
+    if (peers === null) return;
     // Without a wait, a question keeps its place among the program's events.
-    if (this.#listed !== null)
-      await Promise.race([this.#listed, pause(timeoutMillis, null, { ref: false })]);
-    if (this.#listed !== null) throw new Error('this program has not joined its fleet yet');
+    if (peers.listed !== null)
+      await Promise.race([peers.listed, pause(timeoutMillis, null, { ref: false })]);
+    if (peers.listed !== null) throw new Error('this program has not joined its fleet yet');
     const repeated = ['UNREACHABLE', 'OVERLOADED', ...(isRepeatable ? ['DISCONNECTED'] : [])];
     const call = async (name: string, note: Note): Promise<unknown[]> => {
-      for (; this.#members.has(name); await pause(retryMillis)) {
+      for (; peers.names.has(name); await pause(retryMillis)) {
         try {
           return await this.fleet.call(name, this.topic, note, { signal, timeoutMillis });
         } catch (error) {
           const { code = '' } = error as { code?: string };
           if (code === 'NOT_FOUND' || code === 'STOPPING') break;
-          if (this.#members.has(name) && !repeated.includes(code)) throw error;
+          if (peers.names.has(name) && !repeated.includes(code)) throw error;
         }
       }
       return [];
     };
-    await Promise.all([...this.#members].map((name) => ask((note) => call(name, note))));
+    await Promise.all([...peers.names].map((name) => ask((note) => call(name, note))));
   }
 
-  readonly #received = (note: Note, from: string): Promise<unknown[]> | unknown[] => {
-    if (typeof note?.namespace !== 'string') {
-      this.onError(new Error(`${from} has another version of the adapter: no events cross`));
-    }
+  readonly #received = (note: Note, from: string): Promise<unknown[]> | unknown[] | string => {
+    if (note?.type === probe.type) return version;
     const others = [...(this.#adapters.get(note?.namespace) ?? [])].filter(
       ({ id }) => id !== note.sender,
     );
@@ -119,29 +113,41 @@ export class Link {
   #start(): void {
     const { fleet, topic, onError } = this;
     const removeHandler = fleet.handle(topic, this.#received);
+    try {
+      this.#peers = new Peers(fleet, topic, onError);
+    } catch (error) {
+      removeHandler();
+      throw error;
+    }
     const lost = 'events of other programs may not have reached the clients of this one';
     const removeListener = fleet.onGap(() => onError(new Error(lost)));
-    const watch = fleet.watchMembers();
     this.#stop = () => {
       removeHandler();
       removeListener();
-      watch.close();
-      this.#members.clear();
+      this.#peers?.stop();
+      this.#peers = null;
     };
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#listed = promise;
-    const listed = (): void => {
-      if (this.#listed === promise) this.#listed = null;
-      resolve();
-    };
-    const follow = async (): Promise<void> => {
-      for await (const { type, member } of watch) {
-        if (type === 'fail' || type === 'leave') this.#members.delete(member.name);
-        else this.#members.add(member.name);
-        // All members that run come in one turn of the event loop.
-        if (this.#listed !== null) void nextTurn().then(listed);
-      }
-    };
-    follow().catch(onError);
   }
+}
+
+/** @throws RangeError with the code TOO_LARGE if a note may not fit into a message */
+export function assertFits(note: Note): void {
+  const bytes = bytesOf(note, noteDepth);
+  if (bytes <= messageBytesMax) return;
+  const size = `it has about ${bytes} bytes, and may have ${messageBytesMax}`;
+  throw Object.assign(new RangeError(`the event was sent to nobody: ${size}`), {
+    code: 'TOO_LARGE',
+  });
+}
+
+/** The most bytes that a value takes in a message. The fleet finds the exact size too, but reports
+ * it in a later turn, when the clients of this program have the event already. */
+function bytesOf(value: unknown, depth: number): number {
+  if (typeof value === 'string' || ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
+    return valueBytes + Buffer.byteLength(value as string);
+  }
+  if (typeof value !== 'object' || value === null || depth === 0) return valueBytes;
+  const parts = Array.isArray(value) ? value : Object.values(value);
+  const names = Array.isArray(value) ? 0 : parts.length;
+  return parts.reduce((sum, part) => sum + bytesOf(part, depth - 1), valueBytes * (1 + names));
 }
