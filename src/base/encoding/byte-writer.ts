@@ -53,9 +53,9 @@ export class ByteWriter {
   }
 
   /** Returns everything since the last `finish`, and continues the message. The view changes only
-   * if `discard` follows. */
-  unfinished(): Uint8Array {
-    return this.#bytes.subarray(this.#start, this.#at);
+   * if `discard` follows. @param from how many bytes to leave out at the beginning */
+  unfinished(from = 0): Uint8Array {
+    return this.#bytes.subarray(this.#start + from, this.#at);
   }
 
   /** Forgets everything since the last `finish`. */

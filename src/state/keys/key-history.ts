@@ -18,13 +18,19 @@ import { RecentlyUsed } from '../rows/recently-used.ts';
 import { type Rows, rowsIn } from '../rows/rows.ts';
 import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.ts';
 import { StateRowError } from '../snapshots/state-rows.ts';
-import { liveOf, type StoredVersion } from './key-index.ts';
+import { liveOf, type NewestVersion, type StoredVersion } from './key-index.ts';
 import type { KeyTotals } from './key-sections.ts';
 import type { KeySpan } from './key-span.ts';
 import { type KeyVersion, readVersion, writeVersion } from './key-version.ts';
 
 /** The estimated bytes that a change takes in the history, without its key and values. */
 const changeCost = 64;
+
+/** The bytes that a block usually exceeds its size by at most: a change with two inline values. */
+const overhangBytes = 1280;
+
+/** Blocks share buffers of this size, bytes: four blocks of the usual size. */
+const slabBytes = 4 * (16 * 1024 + overhangBytes);
 
 /** Estimated heap bytes of one entry in the in-memory index of history blocks. */
 const startCost = 80;
@@ -85,9 +91,13 @@ export class KeyHistory {
   /** Where each block begins, the oldest first. The last block is still being filled, and is never
    * removed. */
   readonly #starts = new Queue<BlockStart>();
+  /** The entries of the newest block that readers have needed so far, and their encoded length.
+   * Without readers, a change is never decoded. */
   #open: Block = { entries: [], costs: [] };
+  #openBytes = 0;
   /** The encoded changes of the newest block of the history, which is still being filled. */
-  readonly #writer = new ByteWriter(64 * 1024, 256);
+  readonly #writer = new ByteWriter(slabBytes, 256);
+  readonly #startWriter = new ByteWriter(4096, 16);
   /** How many bytes of `#writer` have already been saved in the table `history`. */
   #writtenBytes = 0;
   readonly #decoded = new RecentlyUsed<number, Block>(cachedBlocks * decodedBytes);
@@ -122,14 +132,24 @@ export class KeyHistory {
     return this.#starts.length * startCost;
   }
 
-  /** Adds the newest entry. Its position must be `end`. */
-  push(entry: HistoryEntry): void {
-    if (this.#starts.length === 0 || this.#writer.length >= this.#blockBytes) this.#begin(entry);
-    writeEntry(this.#writer, entry);
-    this.#end += countOf(entry);
-    this.#cost += costOf(entry);
-    this.#open.entries.push(entry);
-    this.#open.costs.push(this.#cost);
+  /**
+   * Adds the newest change. Its position must be `end`.
+   * @returns `now` in its encoded form, as a view of the block that never changes. The index takes
+   * these bytes as the key's row, so a version is encoded only once.
+   */
+  addChange(now: KeyVersion, previous: NewestVersion | null): Uint8Array {
+    this.#makeRoom(now.modRevision);
+    this.#end += 1;
+    this.#cost += costOfChange(now, previous);
+    return writeChange(this.#writer, now, previous);
+  }
+
+  /** Adds a deletion of many keys as the newest entry. Its position must be `end`. */
+  addDeletion(deletion: LargeDeletion): void {
+    this.#makeRoom(deletion.modRevision);
+    this.#end += deletion.count;
+    this.#cost += costOf(deletion);
+    writeDeletion(this.#writer, deletion);
   }
 
   /** The entry that contains the change at `position`, which must be from `start` to below
@@ -145,7 +165,7 @@ export class KeyHistory {
     // A range of the past needs one entry for each key, each from another block if the keys were
     // written in no order. Decoding all these blocks would take ten times as long.
     if (!isOpen && this.#isNewMiss(start)) return entryIn(this.#rowOf(start), position);
-    const { entries } = isOpen ? this.#open : this.#closedBlock(start);
+    const { entries } = isOpen ? this.#openBlock(start) : this.#closedBlock(start);
     const at = firstIndex(entries.length, (i) => endOf(entries[i] as HistoryEntry) > position);
     return entries[at] as HistoryEntry;
   }
@@ -203,20 +223,25 @@ export class KeyHistory {
     if (row === null) throw new StateRowError('a history without its end');
     this.#writer.raw(row);
     this.#writtenBytes = row.length;
-    this.#open = decodeBlock(row, last);
-    this.#end = endOf(this.#open.entries.at(-1) as HistoryEntry);
-    this.#cost = this.#open.costs.at(-1) as number;
+    const { entries, costs } = this.#openBlock(last);
+    this.#end = endOf(entries.at(-1) as HistoryEntry);
+    this.#cost = costs.at(-1) as number;
   }
 
-  /** Stores the current block, and begins a new block for `entry`. */
-  #begin(entry: HistoryEntry): void {
+  /** If the newest block is full, stores it, and begins a block for a change of `revision`. */
+  #makeRoom(revision: number): void {
+    const isFirst = this.#starts.length === 0;
+    if (!isFirst && this.#writer.length < this.#blockBytes) return;
     this.flush();
     this.#writer.finish();
+    // A block that outgrows its buffer is copied, and the rows of its keys keep the first copy.
+    if (!isFirst) this.#writer.ensure(this.#blockBytes + overhangBytes);
     this.#writtenBytes = 0;
     this.#open = { entries: [], costs: [] };
-    const start = { position: this.#end, revision: originOf(entry).modRevision, cost: this.#cost };
+    this.#openBytes = 0;
+    const start = { position: this.#end, revision, cost: this.#cost };
     this.#starts.push(start);
-    const writer = new ByteWriter(16);
+    const writer = this.#startWriter;
     writer.varint(start.revision);
     writer.varint(start.cost);
     this.#rows.put(table.historyIndex + numberKey(start.position), writer.finish());
@@ -243,7 +268,7 @@ export class KeyHistory {
     for (let number = Math.max(0, late - 1); number < starts.length; number++) {
       const start = starts.at(number) as BlockStart;
       const { entries, costs } =
-        number === starts.length - 1 ? this.#open : this.#closedBlock(start);
+        number === starts.length - 1 ? this.#openBlock(start) : this.#closedBlock(start);
       const at = firstIndex(entries.length, (i) => {
         return isWanted(entries[i] as HistoryEntry, costs[i] as number);
       });
@@ -261,15 +286,21 @@ export class KeyHistory {
     return true;
   }
 
+  #openBlock(start: BlockStart): Block {
+    if (this.#openBytes < this.#writer.length) {
+      decodeInto(this.#open, this.#writer.unfinished(this.#openBytes), start);
+      this.#openBytes = this.#writer.length;
+    }
+    return this.#open;
+  }
+
   #closedBlock(start: BlockStart): Block {
     const known = this.#decoded.get(start.position);
     if (known !== undefined) return known;
     const row = this.#rowOf(start);
-    return this.#decoded.add(
-      start.position,
-      decodeBlock(row, start),
-      Math.max(decodedBytes, row.length),
-    );
+    const block: Block = { entries: [], costs: [] };
+    decodeInto(block, row, start);
+    return this.#decoded.add(start.position, block, Math.max(decodedBytes, row.length));
   }
 
   #rowOf({ position }: BlockStart): Uint8Array {
@@ -297,8 +328,11 @@ function countOf(entry: HistoryEntry): number {
  * of the new value if that is short. */
 function costOf(entry: HistoryEntry): number {
   if (!('now' in entry)) return entry.count * changeCost + entry.bytes;
-  const { key, inline } = entry.now;
-  const replacedBytes = liveOf(entry.previous)?.valueBytes ?? 0;
+  return costOfChange(entry.now, entry.previous);
+}
+
+function costOfChange({ key, inline }: KeyVersion, previous: StoredVersion | null): number {
+  const replacedBytes = liveOf(previous)?.valueBytes ?? 0;
   return changeCost + key.length + (inline?.length ?? 0) + replacedBytes;
 }
 
@@ -306,15 +340,22 @@ function costOf(entry: HistoryEntry): number {
 
 const entryKind = { firstVersion: 0, laterVersion: 1, deletion: 2 } as const;
 
-function writeEntry(writer: ByteWriter, entry: HistoryEntry): void {
-  if (!('now' in entry)) return writeDeletion(writer, entry);
-  const { now, previous } = entry;
+/** @returns the bytes of `now` */
+function writeChange(
+  writer: ByteWriter,
+  now: KeyVersion,
+  previous: NewestVersion | null,
+): Uint8Array {
   writer.u8(previous === null ? entryKind.firstVersion : entryKind.laterVersion);
   writeKey(writer, now.key);
+  const from = writer.length;
   writeVersion(writer, now);
-  if (previous === null) return;
-  writeVersion(writer, previous.version);
-  writer.varint(previous.deletedAt);
+  const row = writer.unfinished(from);
+  if (previous !== null) {
+    writer.raw(previous.row);
+    writer.varint(previous.deletedAt);
+  }
+  return row;
 }
 
 const deletionNumbers = ['position', 'modRevision', 'subRevision', 'count', 'bytes'] as const;
@@ -328,16 +369,15 @@ function writeDeletion(writer: ByteWriter, deletion: LargeDeletion): void {
   for (const name of deletionNumbers) writer.varint(deletion[name]);
 }
 
-function decodeBlock(row: Uint8Array, start: BlockStart): Block {
-  const block: Block = { entries: [], costs: [] };
-  let { cost } = start;
-  for (const reader = new ByteReader(row); reader.remaining > 0;) {
+/** Adds encoded entries to the end of a block that begins at `start`. */
+function decodeInto(block: Block, bytes: Uint8Array, start: BlockStart): void {
+  let cost = block.costs.at(-1) ?? start.cost;
+  for (const reader = new ByteReader(bytes); reader.remaining > 0;) {
     const entry = readEntry(reader);
     cost += costOf(entry);
     block.entries.push(entry);
     block.costs.push(cost);
   }
-  return block;
 }
 
 /** Decodes only the entry of a block that contains the change at `position`. */

@@ -29,9 +29,9 @@ import {
   sizeOf,
 } from './key-sections.ts';
 import type { KeySpan } from './key-span.ts';
-import { bytesOf, decodeVersion, isLive, type KeyVersion, writeVersion } from './key-version.ts';
+import { bytesOf, decodeVersion, isLive, type KeyVersion } from './key-version.ts';
 
-/** Small rows share buffers of this size, bytes. */
+/** The rows of values share buffers of this size, bytes. */
 const slabBytes = 16 * 1024;
 
 /** A section (range of adjacent keys) is sparse, and is split, if deleted keys make up at least
@@ -43,6 +43,11 @@ export interface StoredVersion {
   readonly version: KeyVersion;
   /** The position in the history of the range deletion that deleted this version; 0: none did. */
   readonly deletedAt: number;
+}
+
+/** The newest version of a key, with the row from which it was decoded. */
+export interface NewestVersion extends StoredVersion {
+  readonly row: Uint8Array;
 }
 
 /** Returns the stored version if the key exists in it; null if the key is missing or deleted. */
@@ -89,7 +94,7 @@ export class KeyIndex {
   }
 
   /** The newest version of a key, which may be a deletion; null: the key has no row. */
-  find(key: ByteText): StoredVersion | null {
+  find(key: ByteText): NewestVersion | null {
     const row = this.#rows.get(table.keys + key);
     return row === null ? null : this.#decode(key, row);
   }
@@ -155,21 +160,27 @@ export class KeyIndex {
   }
 
   /**
-   * Makes a version the newest of its key.
-   * @param previous what `find` returns for the key
+   * Stores the value of a version in a row of its own, unless the value is inline.
    * @param value must never change if it is long (`isLong`). Any other value is copied
-   * @returns the version with a copy of its short value
    */
-  write(now: KeyVersion, value: Uint8Array, previous: StoredVersion | null): KeyVersion {
-    const { key, position } = now;
-    const writer = this.#writer;
-    if (isLong(value)) this.#rows.putLong(table.values + numberKey(position), value);
-    else if (now.inline === null) {
-      writer.raw(value);
-      this.#rows.put(table.values + numberKey(position), writer.finish());
+  writeValue({ inline, position }: KeyVersion, value: Uint8Array): void {
+    if (inline !== null) return;
+    const key = table.values + numberKey(position);
+    if (isLong(value)) {
+      this.#rows.putLong(key, value);
+    } else {
+      this.#writer.raw(value);
+      this.#rows.put(key, this.#writer.finish());
     }
-    writeVersion(writer, now);
-    const row = writer.finish();
+  }
+
+  /**
+   * Makes a version the newest of its key.
+   * @param row the encoded version, which must never change
+   * @param previous what `find` returns for the key
+   */
+  write(now: KeyVersion, row: Uint8Array, previous: StoredVersion | null): void {
+    const { key, position } = now;
     this.#rows.put(table.keys + key, row);
     const before = liveOf(previous);
     const exists = now.version > 0;
@@ -181,7 +192,6 @@ export class KeyIndex {
       if (previous === null) section.size += sizeOf(key);
       if (this.#isToSplit(section)) this.#halve(section);
     }
-    return decodeVersion(key, row);
   }
 
   /** Deletes all keys of a range by adding a tombstone to its sections. Call `splitAround`
@@ -238,10 +248,11 @@ export class KeyIndex {
     this.#shrunk(section);
   }
 
-  #decode(key: ByteText, row: Uint8Array): StoredVersion {
+  #decode(key: ByteText, row: Uint8Array): NewestVersion {
     const version = decodeVersion(key, row);
     const mayBeDeleted = isLive(version) && version.position < this.#lastTombstoneAt;
-    return { version, deletedAt: mayBeDeleted ? deletedBy(this.sections.of(key), version) : 0 };
+    const deletedAt = mayBeDeleted ? deletedBy(this.sections.of(key), version) : 0;
+    return { version, deletedAt, row };
   }
 
   #add(section: Section, { count, bytes, keyKib }: MeasuredKeys, position: number): void {

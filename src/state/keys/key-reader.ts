@@ -117,7 +117,8 @@ export class KeyReader {
   /** Yields the versions of a key, including deletions, the newest first. The last version yielded
    * is the version that was current just before the change at `position`. */
   *versionsOf(key: ByteText, position: number): Generator<KeyVersion> {
-    for (let at = this.#index.find(key); at !== null; at = this.#previous(at.version.position)) {
+    let at: StoredVersion | null = this.#index.find(key);
+    for (; at !== null; at = this.#previous(at.version.position)) {
       const { version, deletedAt } = at;
       if (deletedAt > 0 && deletedAt < position) return;
       if (deletedAt > 0)

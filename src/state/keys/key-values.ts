@@ -24,7 +24,7 @@ import {
 } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart, Weight } from '../state-part.ts';
 import { KeyHistory, type LargeDeletion } from './key-history.ts';
-import { KeyIndex, liveOf, type StoredVersion } from './key-index.ts';
+import { KeyIndex, liveOf, type NewestVersion } from './key-index.ts';
 import { KeyReader } from './key-reader.ts';
 import {
   type KeyTotals,
@@ -157,10 +157,10 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   readonly #holds = new Set<{ readonly revision: number }>();
   /** Caches the key that was looked up last, until the next change. A put reads its key three
    * times. */
-  #found: { readonly key: ByteText; readonly newest: StoredVersion | null } | null = null;
+  #found: { readonly key: ByteText; readonly newest: NewestVersion | null } | null = null;
   /** Caches the keys that a transaction has compared, each until it changes. Transactions mostly
    * write those keys next. */
-  readonly #compared = new Map<ByteText, StoredVersion | null>();
+  readonly #compared = new Map<ByteText, NewestVersion | null>();
   /** During a restore: the snapshot's counters, against which the restored rows are checked. */
   #restoring: RowOf<'keys'> | null = null;
 
@@ -271,13 +271,14 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   }
 
   /** Writes a key. `lease` must exist or be 0. */
-  put(key: ByteText, value: Uint8Array, lease: LeaseId): KeyVersion {
+  put(key: ByteText, value: Uint8Array, lease: LeaseId): VersionNumbers {
     const old = this.get(key);
     const modRevision = this.#revision + 1;
     const createRevision = old?.createRevision ?? modRevision;
     const version = (old?.version ?? 0) + 1;
     const numbers = { createRevision, modRevision, version, lease, subRevision: this.#changes };
-    return this.#write(key, numbers, value);
+    this.#write(key, numbers, value);
+    return numbers;
   }
 
   /** Deletes a key. @returns whether it existed */
@@ -506,7 +507,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
 
   // ---- internals ----
 
-  #find(key: ByteText): StoredVersion | null {
+  #find(key: ByteText): NewestVersion | null {
     if (this.#found?.key === key) return this.#found.newest;
     const compared = this.#compared.size > 0 ? this.#compared.get(key) : undefined;
     this.#found = { key, newest: compared === undefined ? this.#index.find(key) : compared };
@@ -519,21 +520,21 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     if (this.#compared.size > 0) this.#compared.clear();
   }
 
-  #write(key: ByteText, numbers: VersionNumbers, value: Uint8Array): KeyVersion {
+  #write(key: ByteText, numbers: VersionNumbers, value: Uint8Array): void {
     this.beforeChange?.(key);
     const previous = this.#find(key);
     const old = previous?.version ?? null;
-    const next = nextVersion(old, { key, position: this.history.end }, numbers, value);
-    const now = this.#index.write(next, value, previous);
+    const now = nextVersion(old, { key, position: this.history.end }, numbers, value);
+    const row = this.history.addChange(now, previous);
+    this.#index.writeValue(now, value);
+    this.#index.write(now, row, previous);
     this.#found = null;
     if (this.#compared.size > 0) this.#compared.delete(key);
     this.#changes += 1;
-    this.history.push({ now, previous });
     this.leaseKeys.add(now);
-    if (old === null || old.lease === 0 || old.lease === now.lease) return now;
+    if (old === null || old.lease === 0 || old.lease === now.lease) return;
     this.leaseKeys.remove(old);
     if (previous?.deletedAt === 0) this.#parts.leases.detached(old.lease);
-    return now;
   }
 
   /** The most keys that the next deletion may delete individually, instead of by a range
@@ -598,7 +599,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     mark({ position, lease });
     const [count, bytes] = [before.count - this.totals.count, before.bytes - this.totals.bytes];
     const numbers = { position, modRevision: this.#revision + 1, subRevision: this.#changes };
-    this.history.push({ span, lease, count, bytes, ...numbers });
+    this.history.addDeletion({ span, lease, count, bytes, ...numbers });
     this.#changes += count;
     this.#forgetAll();
     return count;

@@ -1,13 +1,12 @@
 /**
  * The ordered key-value rows in which the state machine keeps its data: the rows in the disk store,
- * plus the changes that are not written there yet. The machine writes to a sorted overlay in
+ * plus the changes that are not written there yet. The machine writes to an overlay in
  * memory. The replica regularly takes the overlay as a batch, and writes the batch to the store. A
  * read tries the overlay, then the batches, then the store.
  *
  * Invariant: no read depends on when batches are taken or written.
  */
 
-import sortedBTree from 'sorted-btree';
 import { assert } from '../../base/assert.ts';
 import { trimBuffer } from '../../base/encoding/join-bytes.ts';
 import type {
@@ -19,13 +18,10 @@ import type {
   StoreView,
   TakeRow,
 } from '../../base/store.ts';
-import { ascending } from '../commands/byte-order.ts';
-
-/** The new values of changed rows, sorted by key. A null value marks a deleted row. */
-type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null>>;
+import { type Changes, Overlay } from './overlay.ts';
 
 /** Estimated heap bytes of a changed row, without its key and value. */
-const changeCost = 160;
+const changeCost = 200;
 
 /** The most rows, and about the most bytes, that `rowsIn` reads ahead in one scan. Its first scan
  * reads a single row, because many callers want no more. */
@@ -53,10 +49,10 @@ const noStore: ReadableStore = { ...noRows, view: () => noRows };
 /** The ordered key-value rows of a state machine: a disk store, overlaid with unwritten changes. */
 export class Rows implements RowReader {
   readonly #store: ReadableStore;
-  #overlay = noChanges();
+  #overlay = new Overlay();
   #overlayBytes = 0;
   /** The batches that are being written, the oldest first. */
-  readonly #batches: Changes[] = [];
+  readonly #batches: Overlay[] = [];
   #batchBytes = 0;
   #reader: RowReader;
 
@@ -131,7 +127,7 @@ export class Rows implements RowReader {
     const [batch, bytes] = [this.#overlay, this.#overlayBytes];
     this.#batches.push(batch);
     this.#batchBytes += bytes;
-    this.#overlay = noChanges();
+    this.#overlay = new Overlay();
     this.#overlayBytes = 0;
     this.#reader = layered(this.#store, [...this.#batches, this.#overlay]);
     const written = (): void => {
@@ -145,7 +141,9 @@ export class Rows implements RowReader {
   #change(key: string, value: Uint8Array | null): void {
     // The bytes of a replaced value are not subtracted: the value may share its buffer with values
     // that are still needed, so its memory is not freed.
-    const isNew = this.#overlay.set(key, value);
+    const { size } = this.#overlay;
+    this.#overlay.set(key, value);
+    const isNew = this.#overlay.size > size;
     this.#overlayBytes += (isNew ? changeCost + key.length : 0) + (value?.length ?? 0);
   }
 }
@@ -184,10 +182,6 @@ export function firstKeyIn(
     return false;
   });
   return first;
-}
-
-function noChanges(): Changes {
-  return new sortedBTree.default(undefined, ascending);
 }
 
 /** Returns a reader of `bottom` with layers of changes on top. `layers` has the oldest first. */

@@ -91,11 +91,10 @@ function installMaintenance(): void {
 }
 
 function installMarks(): void {
-  const { push } = KeyHistory.prototype;
-  KeyHistory.prototype.push = function (this: KeyHistory, entry): void {
-    if ('span' in entry)
-      watcher?.reached(entry.lease === 0 ? 'large deletion' : 'large lease ended');
-    push.call(this, entry);
+  const { addDeletion } = KeyHistory.prototype;
+  KeyHistory.prototype.addDeletion = function (this: KeyHistory, deletion): void {
+    watcher?.reached(deletion.lease === 0 ? 'large deletion' : 'large lease ended');
+    addDeletion.call(this, deletion);
   };
   const { removeTombstone } = KeyIndex.prototype;
   KeyIndex.prototype.removeTombstone = function (this: KeyIndex, section): void {
