@@ -176,12 +176,12 @@ export class KeyIndex {
 
   /**
    * Makes a version the newest of its key.
-   * @param row the encoded version, which must never change
+   * @param row the encoded version, as a part of its block of the history
    * @param previous what `find` returns for the key
    */
   write(now: KeyVersion, row: Uint8Array, previous: StoredVersion | null): void {
     const { key, position } = now;
-    this.#rows.put(table.keys + key, row);
+    this.#rows.putShared(table.keys + key, row);
     const before = liveOf(previous);
     const exists = now.version > 0;
     const count = Number(exists) - Number(before !== null);

@@ -7,7 +7,6 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { hashedCharsMax } from '../../base/text/byte-text.ts';
 import { ascending } from '../commands/byte-order.ts';
 
 /** The new values of changed rows, sorted by key. A null value marks a deleted row. */
@@ -20,9 +19,13 @@ export type Changes = Pick<Tree, 'get' | 'entries' | 'entriesReversed'>;
  * millisecond. */
 const unsortedMax = 2048;
 
+/** A row with a longer key is only in the tree. The hash table may keep a second copy of a key,
+ * which no budget counts, and V8 hashes very long strings by their length alone. */
+const hashedKeyBytesMax = 128;
+
 /** The new values of changed rows, by key and in order. */
 export class Overlay implements Changes {
-  /** All changed rows, except those whose keys are too long for V8 to hash. */
+  /** All changed rows, except those with long keys. */
   readonly #byKey = new Map<string, Uint8Array | null>();
   readonly #tree: Tree = new sortedBTree.default(undefined, ascending);
   /** The keys of the rows that are missing in `#tree`, or have an older value there. */
@@ -36,12 +39,12 @@ export class Overlay implements Changes {
   }
 
   get(key: string): Uint8Array | null | undefined {
-    return key.length > hashedCharsMax ? this.#tree.get(key) : this.#byKey.get(key);
+    return key.length > hashedKeyBytesMax ? this.#tree.get(key) : this.#byKey.get(key);
   }
 
   /** Notes the new value of a row; null deletes the row. */
   set(key: string, value: Uint8Array | null): void {
-    if (key.length > hashedCharsMax) {
+    if (key.length > hashedKeyBytesMax) {
       if (this.#tree.set(key, value)) this.#longKeys += 1;
       return;
     }

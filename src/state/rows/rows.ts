@@ -105,6 +105,14 @@ export class Rows implements RowReader {
     this.#overlayBytes += kept.buffer.byteLength - kept.length;
   }
 
+  /** Like `put`, for a value that is a part of another changed row. That row already counts for the
+   * memory, so only the newest value of this row counts, for its space in the store. All values of
+   * the row must be written with this method. */
+  putShared(key: string, value: Uint8Array): void {
+    this.#overlayBytes -= this.#overlay.get(key)?.length ?? 0;
+    this.#change(key, value);
+  }
+
   /** Deletes a row, if it exists. */
   delete(key: string): void {
     this.#change(key, null);
