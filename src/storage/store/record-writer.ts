@@ -23,6 +23,17 @@ export type OnChange = (key: string, value: Uint8Array | null, count: number, su
 
 type RecordFields = Pick<RecordCursor, 'checksum' | 'kind' | 'payload'>;
 
+/** The space between a record that was just added and the next record of the ring. */
+interface Gap {
+  /** The key of the added record, and the hash of that key. */
+  readonly key: string;
+  readonly hash: number;
+  /** The key of the next record; that of the totals if the added record is the last. */
+  readonly next: string;
+  /** Whether the next record links to the added record yet. */
+  isLinked: boolean;
+}
+
 const encoded = new Uint8Array(headerBytes + payloadBytesMax);
 const header = new DataView(encoded.buffer);
 
@@ -56,10 +67,9 @@ export class RecordWriter {
   onChange: OnChange | null = null;
   readonly #raw: RawWriter;
   readonly #cursor: RecordCursor;
-  /** The store's last record, if the previous change has appended it; otherwise null. The totals
-   * record does not link to this record yet. Putting off that link lets a series of appends cost
-   * one write for each record, and no search. */
-  #appended: { readonly key: string; readonly hash: number } | null = null;
+  /** The gap after the record that the previous change has added; null: it has added none. A series
+   * of records in one gap costs one write for each record, and no search. */
+  #gap: Gap | null = null;
 
   constructor(raw: RawWriter) {
     this.#raw = raw;
@@ -68,33 +78,37 @@ export class RecordWriter {
   }
 
   /** The transaction's cursor, which every change moves. Get the cursor again after each change:
-   * this getter also writes the link that appends have put off, and reads without that link would
-   * report damage. */
+   * this getter also writes the link that a series of new records has put off, and reads without
+   * that link would report damage. */
   get cursor(): RecordCursor {
-    if (this.#appended !== null) {
-      if (!this.#cursor.seek(totalsKey)) throw this.#cursor.raw.file.damage('the totals are lost');
-      this.#raw.put(totalsKey, encodeRecord(this.#cursor, this.#appended.hash));
-      this.#appended = null;
-    }
-    return this.#cursor;
+    const [gap, cursor] = [this.#gap, this.#cursor];
+    this.#gap = null;
+    if (gap === null || gap.isLinked) return cursor;
+    if (!cursor.seek(gap.next)) throw cursor.raw.file.damage('a record is lost');
+    this.#raw.put(gap.next, encodeRecord(cursor, gap.hash));
+    return cursor;
   }
 
   /** Adds or replaces a record. */
   put(key: string, value: Uint8Array): void {
-    const appended = this.#appended;
-    if (appended !== null && key > appended.key) return this.#append(key, value, appended.hash);
-    const [raw, cursor, hash] = [this.#raw, this.cursor, keyHash(key)];
-    const exists = cursor.seek(key);
-    if (!exists && cursor.key === totalsKey) return this.#append(key, value, cursor.link);
-    if (exists) this.#removePieces(key, cursor.longValueBytes);
-    const record = this.#recordOf(key, hash, value);
-    raw.put(key, encodeRecord(record, cursor.link));
-    if (exists) {
-      this.#changed(key, value, 0, record.checksum - cursor.checksum);
-    } else {
-      raw.put(cursor.key, encodeRecord(cursor, hash));
-      this.#changed(key, value, 1, record.checksum);
+    const gap = this.#gap;
+    if (gap !== null && key > gap.key && (gap.next === totalsKey || key < gap.next)) {
+      this.#add(key, value, gap.hash, gap.next);
+      return;
     }
+    const { cursor } = this;
+    if (cursor.seek(key)) {
+      this.#removePieces(key, cursor.longValueBytes);
+      const record = this.#recordOf(key, keyHash(key), value);
+      this.#raw.put(key, encodeRecord(record, cursor.link));
+      this.#changed(key, value, 0, record.checksum - cursor.checksum);
+      return;
+    }
+    const added = this.#add(key, value, cursor.link, cursor.key);
+    // The cursor has the next record now. For a single new record, putting off the link would cost
+    // one more search.
+    this.#raw.put(cursor.key, encodeRecord(cursor, added.hash));
+    added.isLinked = true;
   }
 
   /** Removes a record, if it exists. */
@@ -109,14 +123,17 @@ export class RecordWriter {
     this.#changed(key, null, -1, -checksum);
   }
 
-  /** Adds a record after all others.
-   * @param link the hash of the key of the record that was last so far */
-  #append(key: string, value: Uint8Array, link: number): void {
+  /** Adds a record, but does not link the next record to it.
+   * @param link the hash of the key of the record before it
+   * @param next the key of the record after it */
+  #add(key: string, value: Uint8Array, link: number, next: string): Gap {
     const hash = keyHash(key);
     const record = this.#recordOf(key, hash, value);
-    this.#raw.append(key, encodeRecord(record, link));
-    this.#appended = { key, hash };
+    if (next === totalsKey) this.#raw.append(key, encodeRecord(record, link));
+    else this.#raw.put(key, encodeRecord(record, link));
     this.#changed(key, value, 1, record.checksum);
+    this.#gap = { key, hash, next, isLinked: false };
+    return this.#gap;
   }
 
   /** Builds the record for a value. A value that is too long for a record is written in pieces
