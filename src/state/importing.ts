@@ -81,8 +81,14 @@ export class MachineImporting {
     const from = store.replay(key, pair, pair.value);
     if (pair.lease !== 0 && !leases.exists(pair.lease)) this.#countKeyOf(pair.lease, 1);
     if (this.#missingLeases.has(former)) this.#countKeyOf(former, -1);
-    while (store.sweep());
+    if (store.sweptRevision < store.historyFrom) while (store.sweep());
     this.#completeFrom = Math.max(this.#completeFrom, from);
+  }
+
+  /** Steps that divide the keys into sections, after the last change. These steps are the first to
+   * scan the keys. `finish` runs the steps that are left. */
+  divideKeys(): Iterable<void> {
+    return this.#parts.store.divide();
   }
 
   /**
@@ -99,6 +105,7 @@ export class MachineImporting {
       // etcd keeps a key for ever if the key's lease is missing. The longest lease imitates that.
       if (!leases.exists(lease)) this.lease(lease, leaseTtlMillisMax);
     }
+    for (const _ of this.divideKeys());
     const gap = { after: revision, before: numbersBehind(revision, floor) };
     store.replayed(gap, Math.max(compacted, this.#completeFrom));
     znodes.restored();

@@ -68,6 +68,8 @@ export class KeyIndex {
   /** The first keys of the sections (key ranges) that may consist mostly of deleted keys, and that
    * `splitSparse` must check. */
   readonly #sparse: ByteText[] = [];
+  /** True during an import, whose rows cannot be scanned before its end. */
+  #putsOffSplits = false;
 
   /** @param sectionSizeMax the number of rows above which a section (range of adjacent keys) is
    * split */
@@ -190,7 +192,7 @@ export class KeyIndex {
       const section = this.sections.of(key);
       this.#add(section, { count, bytes, keyKib: count * keyKibOf(key) }, position);
       if (previous === null) section.size += sizeOf(key);
-      if (this.#isToSplit(section)) this.#halve(section);
+      if (!this.#putsOffSplits && this.#isToSplit(section)) this.#halve(section);
     }
   }
 
@@ -225,6 +227,18 @@ export class KeyIndex {
    * section. */
   splitSparse(): Iterator<void> | null {
     return this.#sparse.length === 0 ? null : this.#splitSparse();
+  }
+
+  /** Lets a new index stay one section until `divide`. So the writes of an import scan no rows. */
+  putOffSplits(): void {
+    this.#putsOffSplits = true;
+  }
+
+  /** Steps that split the first section, if it has grown too large. Each row is read about once. */
+  divide(): Iterable<void> {
+    this.#putsOffSplits = false;
+    this.#sparse.push('');
+    return this.#splitSparse();
   }
 
   /** Removes the row of a deleted key. */
@@ -285,17 +299,21 @@ export class KeyIndex {
     }
   }
 
-  /** Splits a section (range of adjacent keys) in the middle, unless it has only one row. */
+  /** Splits a section (range of adjacent keys) in the middle, unless it has only one row. Of a
+   * section that is far too large, a section of the usual size is split off. */
   #halve(section: Section): void {
     const lower = { count: 0, bytes: 0, keyKib: 0, size: 0 };
+    const lowerSize = Math.min(section.size / 2, 0.75 * this.#sectionSizeMax);
     let [last, next] = ['', ''];
-    this.scan(section, 'ascending', (newest) => {
-      [last, next] = [next, newest.version.key];
+    const take = (newest: StoredVersion): boolean => {
+      last = next;
+      next = newest.version.key;
       const size = lower.size + sizeOf(next);
-      if (lower.size > 0 && (2 * lower.size >= section.size || size === section.size)) return false;
+      if (lower.size > 0 && (lower.size >= lowerSize || size === section.size)) return false;
       addTo(lower, newest);
       return true;
-    });
+    };
+    this.scan(section, 'ascending', take, 'borrowed');
     if (lower.size === section.size) return;
     this.sections.split(shortestAbove(last, next), lower);
     if (lower.count > 0) return;

@@ -486,6 +486,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
       this.commit();
       this.#revision = modRevision - 1;
     }
+    this.#index.putOffSplits();
     const old = this.#find(key)?.version ?? null;
     const isComplete = follows(numbers, this.get(key));
     // A long value would be kept, but this one is from no log entry, and may change.
@@ -495,6 +496,11 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     // A watch can begin at a revision only if no version is missing between the changes of that
     // revision. If the gap is inside this revision, the history must begin with the next revision.
     return old?.modRevision === modRevision ? modRevision + 1 : modRevision;
+  }
+
+  /** Steps that divide the index into sections, which `replay` has put off. */
+  divide(): Iterable<void> {
+    return this.#index.divide();
   }
 
   /** Ends an import: continues at the revision after `gap`, and compacts up to `compacted`. */

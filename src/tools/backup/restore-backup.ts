@@ -33,8 +33,8 @@ import { bumpedFloor, floorAt, numbersBehind, replacedBy } from '../../state/new
 import { isOfLock } from '../../storage/directory/directory-lock.ts';
 import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.ts';
 import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.ts';
+import { BulkRows } from '../migrate/etcd/bulk-rows.ts';
 import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.ts';
-import { ImportRows } from '../migrate/import-rows.ts';
 import { type TemporaryStore, withTemporaryStore } from '../temporary-store.ts';
 import { type BackupSummary, type Reported, readWhole, withMigratedBackup } from './backup.ts';
 import { type FirstState, writeFirstSnapshot } from './first-snapshot.ts';
@@ -216,7 +216,7 @@ async function fromEtcd(
     const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
     throw invalidInput(`${message}: omit --replace and --replace-also`);
   }
-  const rows = new ImportRows(store);
+  const rows = new BulkRows(store);
   const { summary: from, machine } = await importEtcd(file, reported, rows, options.bumpRevision);
   const origin = `etcd at revision ${from.revision}`;
   return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };

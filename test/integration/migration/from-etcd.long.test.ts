@@ -12,8 +12,8 @@ import { QuorateError } from '../../../src/base/errors.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import { MachineRestoring } from '../../../src/state/restoring.ts';
 import { restoreBackup } from '../../../src/tools/backup/restore-backup.ts';
+import { BulkRows } from '../../../src/tools/migrate/etcd/bulk-rows.ts';
 import { importEtcd } from '../../../src/tools/migrate/etcd/etcd-import.ts';
-import { ImportRows } from '../../../src/tools/migrate/import-rows.ts';
 import { withStoreIn } from '../../../src/tools/temporary-store.ts';
 import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
@@ -108,14 +108,14 @@ testWithEtcd('an import through a store gives the same keys, and keeps few in me
     await theirs.random(5, 300);
     const file = `${directory}/db`;
     await etcd.ctl('snapshot', 'save', file);
-    const hashWith = async (rows: ImportRows) => {
+    const hashWith = async (rows: BulkRows) => {
       const { machine, summary } = await importEtcd(file, quiet, rows);
       return { summary, hash: [...etcdStorage.hash(machine, summary.revision)].at(-1) };
     };
-    const inMemory = new ImportRows();
+    const inMemory = new BulkRows();
     const expected = await hashWith(inMemory);
     await withStoreIn(directory, async (store) => {
-      const rows = new ImportRows(store, 1000);
+      const rows = new BulkRows(store, 1000);
       assert.equal(await hashWith(rows), expected);
       const [kept, all] = [rows.unwrittenBytes, inMemory.unwrittenBytes];
       assert.ok(kept < all / 2, `${kept} of ${all} bytes are in memory`);

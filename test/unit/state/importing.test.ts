@@ -9,6 +9,7 @@ import { leaseTtlMillisMax } from '../../../src/base/limits.ts';
 import { MachineImporting } from '../../../src/state/importing.ts';
 import type { Machine } from '../../../src/state/machine.ts';
 import { MachineRestoring } from '../../../src/state/restoring.ts';
+import { table } from '../../../src/state/rows/tables.ts';
 import { text } from '../../support/state/fixtures.ts';
 import { stateHash } from '../../support/state/state-hash.ts';
 
@@ -63,6 +64,15 @@ test('the newest history stays, as much as fits', () => {
     importing.change({ ...pair, modRevision: version + 1, version, subRevision: 0 });
   }
   assert.is(importing.finish(521, 0, 0, 0).keyChanges.compactedRevision, 521 - 511);
+});
+
+test('the imported keys are divided into sections, which count any range of them', () => {
+  const keyOf = (n: number): string => `${10_000 + ((n * 7919) % 5000)}`;
+  const machine = imported(Array.from({ length: 5000 }, (_, n) => [n + 2, keyOf(n), n + 2, 1]));
+  assert.is(machine.keyChanges.measure({ from: '10123', end: '14567' }).count, 4444);
+  const { changes } = machine.takeCheckpoint().batch;
+  const sections = [...changes].filter(([key]) => key.startsWith(table.keySections));
+  assert.is(sections.length, 13);
 });
 
 test('a missing lease comes back only while one of its keys is left', () => {

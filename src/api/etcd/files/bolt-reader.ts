@@ -1,8 +1,8 @@
 /**
  * Reads the buckets of a bbolt file (bolt-format.ts), one page at a time.
  *
- * Invariant: whatever the file contains, the reader reads at most as many bytes as the file has,
- * and throws only WireError or an error of the disk.
+ * Invariant: whatever the file contains, the reader reads at most twice as many bytes as the file
+ * has, and throws only WireError or an error of the disk.
  */
 
 import { readSync } from 'node:fs';
@@ -50,9 +50,10 @@ export class BoltReader {
     if (version !== formatVersion) throw new WireError(`unknown version ${version} of bbolt`);
     this.#pageBytes = first.readUInt32LE(metaAt.pageBytes);
     if (this.#pageBytes < metaAt.checksum) throw new WireError('pages that are too short');
+    if (this.#pageBytes > pageBytesMax) throw new WireError('pages that are too long');
     const second = this.#read(this.#pageBytes, metaAt.checksum);
     const isNewer = u64At(second, metaAt.transaction) > u64At(first, metaAt.transaction);
-    for (const { key, value } of this.#tree(u64At(isNewer ? second : first, metaAt.root), 0)) {
+    for (const { key, value } of this.#tree(u64At(isNewer ? second : first, metaAt.root))) {
       const name = names.find((each) => Buffer.from(each).equals(key));
       if (name !== undefined) this.#buckets.set(name, Buffer.from(value));
     }
@@ -73,28 +74,33 @@ export class BoltReader {
     if (bucket === undefined) return [];
     if (bucket.length < headBytes) throw new WireError(`"${name}" is not a bucket`);
     const root = u64At(bucket, 0);
-    return root === 0 ? leafEntries(bucket.subarray(headBytes)) : this.#tree(root, 0);
+    return root === 0 ? leafEntries(bucket.subarray(headBytes)) : this.#tree(root);
   }
 
-  *#tree(id: number, depth: number): Generator<BoltEntry> {
+  *#tree(root: number): Generator<BoltEntry> {
+    for (const page of this.#leaves(root, 0)) yield* leafEntries(page);
+  }
+
+  *#leaves(id: number, depth: number): Generator<Buffer> {
     if (depth > depthMax) throw new WireError('a tree that is too high');
-    const position = id * this.#pageBytes;
-    const head = this.#read(position, headBytes);
-    if (u64At(head, 0) !== id) throw new WireError(`page ${id} has another id`);
-    if (head.readUInt16LE(pageAt.kind) === pageKind.branch) {
-      const elements = this.#read(
-        position + headBytes,
-        head.readUInt16LE(pageAt.count) * headBytes,
-      );
-      for (let at = 0; at < elements.length; at += headBytes) {
-        yield* this.#tree(u64At(elements, at + 8), depth + 1);
-      }
-      return;
+    const page = this.#page(id);
+    if (page.readUInt16LE(pageAt.kind) !== pageKind.branch) return yield page;
+    const elementsEnd = elementsEndOf(page);
+    for (let at = headBytes; at < elementsEnd; at += headBytes) {
+      yield* this.#leaves(u64At(page, at + 8), depth + 1);
     }
-    const length = (head.readUInt32LE(pageAt.overflow) + 1) * this.#pageBytes;
+  }
+
+  /** Reads a page, with its further pages. Most pages have none, and take one read. */
+  #page(id: number): Buffer {
+    const position = id * this.#pageBytes;
+    const first = this.#read(position, this.#pageBytes);
+    if (u64At(first, 0) !== id) throw new WireError(`page ${id} has another id`);
+    const length = (first.readUInt32LE(pageAt.overflow) + 1) * this.#pageBytes;
+    if (length === first.length) return first;
     if (length > pageBytesMax) throw new WireError(`page ${id} has ${length} bytes`);
-    this.#readBytes -= headBytes;
-    yield* leafEntries(this.#read(position, length));
+    this.#readBytes -= first.length;
+    return this.#read(position, length);
   }
 
   #read(position: number, length: number): Buffer {
@@ -113,8 +119,7 @@ function* leafEntries(page: Buffer): Generator<BoltEntry> {
   if (page.length < headBytes || page.readUInt16LE(pageAt.kind) !== pageKind.leaf) {
     throw new WireError('a page of the wrong kind');
   }
-  const elementsEnd = (1 + page.readUInt16LE(pageAt.count)) * headBytes;
-  if (elementsEnd > page.length) throw new WireError('more entries than fit into their page');
+  const elementsEnd = elementsEndOf(page);
   let end = elementsEnd;
   for (let at = headBytes; at < elementsEnd; at += headBytes) {
     const keyAt = at + page.readUInt32LE(at + 4);
@@ -124,6 +129,13 @@ function* leafEntries(page: Buffer): Generator<BoltEntry> {
     if (end > page.length) throw new WireError('an entry outside its page');
     yield { key: page.subarray(keyAt, valueAt), value: page.subarray(valueAt, end) };
   }
+}
+
+/** The offset in a branch or a leaf at which its elements end. */
+function elementsEndOf(page: Buffer): number {
+  const end = (1 + page.readUInt16LE(pageAt.count)) * headBytes;
+  if (end > page.length) throw new WireError('more entries than fit into their page');
+  return end;
 }
 
 /** Reads an unsigned 64-bit number. Rounding above 2^53 does no harm: such a page id lies beyond

@@ -44,10 +44,10 @@ export function positionOf(revision: number, number: number, isDeletion: boolean
 /** Reads the revision from a key of etcd's bucket `key`.
  * @throws WireError if the key is malformed, or the revision is too high */
 export function revisionOf(position: Uint8Array): number {
-  const bytes = Buffer.from(position.buffer, position.byteOffset, position.length);
-  const isDeletion = bytes.length === positionBytes + 1 && bytes[positionBytes] === marks.deletion;
-  if (bytes.length !== positionBytes && !isDeletion) throw new WireError('an invalid revision');
-  const revision = Number(bytes.readBigInt64BE(0));
+  const { length } = position;
+  const isDeletion = length === positionBytes + 1 && position[positionBytes] === marks.deletion;
+  if (length !== positionBytes && !isDeletion) throw new WireError('an invalid revision');
+  const revision = numberAt(position, 0);
   if (revision > revisionSkippedMax) throw new WireError(`revision ${revision} is too high`);
   return revision;
 }
@@ -56,9 +56,16 @@ export function revisionOf(position: Uint8Array): number {
  * bucket `key`.
  * @throws WireError if the number is too high */
 export function subRevisionOf(position: Uint8Array): number {
-  const number = new DataView(position.buffer, position.byteOffset).getBigUint64(9);
-  if (number >= 2n ** 32n) throw new WireError(`a revision with ${number} changes`);
-  return Number(number);
+  const number = numberAt(position, 9);
+  if (number < 0 || number >= 2 ** 32) throw new WireError(`a revision with ${number} changes`);
+  return number;
+}
+
+/** Reads a signed big-endian number of 64 bits, without a bigint. Beyond 2^53 it is rounded. */
+function numberAt(bytes: Uint8Array, from: number): number {
+  let number = ((bytes[from] as number) << 24) >> 24;
+  for (let at = from + 1; at < from + 8; at++) number = number * 256 + (bytes[at] as number);
+  return number;
 }
 
 /** The contents of a snapshot file of etcd. */

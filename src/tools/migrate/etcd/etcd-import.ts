@@ -1,6 +1,6 @@
 /**
  * Reads a snapshot file of etcd (api/etcd/files/etcd-file.ts) into a state machine, after checking
- * the file's hash. Memory: one page of the file, and one batch of changes to the store.
+ * the file's hash. Memory: one page of the file, and the buffers of bulk-rows.ts.
  */
 
 import { createHash } from 'node:crypto';
@@ -27,17 +27,20 @@ import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.ts';
 import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.ts';
 import { decode, ProtobufError } from '../../../proto/protobuf.ts';
 import { MachineImporting } from '../../../state/importing.ts';
+import { deletionAt, noBytes } from '../../../state/keys/key-version.ts';
 import type { Machine } from '../../../state/machine.ts';
 import { bumpedFloor, floorAt } from '../../../state/new-cluster.ts';
 import { StateRowError } from '../../../state/snapshots/state-rows.ts';
 import type { Reported } from '../../backup/backup.ts';
 import { withTemporaryStore } from '../../temporary-store.ts';
-import { ImportRows } from '../import-rows.ts';
+import { BulkRows } from './bulk-rows.ts';
 
 const hashBytes = 32;
 
-/** The import yields to the event loop after this many changes, so that Ctrl-C is handled. */
+/** The import yields to the event loop after this many changes, or sections of the keys, so that
+ * Ctrl-C is handled. */
 const changesPerTurn = 10_000;
+const sectionsPerTurn = 100;
 
 /** The maximum number of bytes of a key that an error message shows. */
 const shownBytesMax = 200;
@@ -59,7 +62,7 @@ export function isEtcdSnapshot(file: string): boolean {
  * @throws QuorateError as `importEtcd` does. */
 export function verifyEtcd(file: string, reported: Reported): Promise<EtcdSummary> {
   return withTemporaryStore(file, tmpdir(), async (store) => {
-    return (await importEtcd(file, reported, new ImportRows(store))).summary;
+    return (await importEtcd(file, reported, new BulkRows(store))).summary;
   });
 }
 
@@ -69,7 +72,7 @@ export function verifyEtcd(file: string, reported: Reported): Promise<EtcdSummar
 export async function importEtcd(
   file: string,
   reported: Reported,
-  rows = new ImportRows(),
+  rows = new BulkRows(),
   bump = 0,
 ): Promise<{ readonly summary: EtcdSummary; readonly machine: Machine }> {
   const opened = fs.openSync(file, 'r');
@@ -118,7 +121,7 @@ async function checkedHash(
 
 async function stateOf(
   reader: BoltReader,
-  rows: ImportRows,
+  rows: BulkRows,
   bump: number,
   progressed: () => void,
 ): Promise<{ readonly machine: Machine; readonly revision: number }> {
@@ -140,11 +143,14 @@ async function stateOf(
     // An entry without a key only raises the revision. A key that is too long can only be a
     // deletion here, because `pairOf` rejects other entries with such a key.
     if (pair.key.length > 0 && pair.key.length <= keyBytesMax) importing.change(pair);
-    await rows.drain();
+    if (rows.isFull) await rows.drain();
     if (++changes % changesPerTurn > 0) continue;
     progressed();
     await nextTurn();
   }
+  await rows.finish();
+  let sections = 0;
+  for (const _ of importing.divideKeys()) if (++sections % sectionsPerTurn === 0) await nextTurn();
   const nowMillis = Date.now();
   const floor = bumpedFloor(floorAt(nowMillis), revision, bump);
   return { machine: importing.finish(revision, compacted, nowMillis, floor), revision };
@@ -152,11 +158,12 @@ async function stateOf(
 
 function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {
   const modRevision = revisionOf(entry.key);
-  const position = { modRevision, subRevision: subRevisionOf(entry.key) };
-  const { key, value, version, ...stored } = decode(KeyValue, entry.value);
+  const subRevision = subRevisionOf(entry.key);
+  const stored = decode(KeyValue, entry.value);
+  const { key, value, version, create_revision: createRevision } = stored;
   const lease = leaseIdOf64(stored.lease);
   if (entry.key.length > positionBytes || key.length === 0) {
-    return { key, value: new Uint8Array(0), createRevision: 0, ...position, version: 0, lease: 0 };
+    return { key, value: noBytes, ...deletionAt(modRevision, subRevision) };
   }
   if (stored.mod_revision !== modRevision || version < 1) {
     throw new WireError(`a key with wrong numbers at revision ${modRevision}`);
@@ -165,7 +172,7 @@ function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {
   if (value.length > commandBytesMax) {
     throw tooLong('the value of key', key, value.length, commandBytesMax);
   }
-  return { key, value, createRevision: stored.create_revision, ...position, version, lease };
+  return { key, value, createRevision, modRevision, version, lease, subRevision };
 }
 
 function nameOf(key: Uint8Array): string {
