@@ -106,6 +106,8 @@ export function createClient(core: ClientCore): Client {
     await core.end(keeper.end());
     await Promise.all([...running].map((part) => part.ended));
   };
+  // No handler can use a broken client, so the core ends first. The leases expire by themselves.
+  core.onBroken = () => Promise.all([core.end(), keeper.end(), close()]);
   // Other programs reach the owner of a shard through its server, so no shard outlasts the server.
   // A program that has stopped the server itself may still have work for the other servers.
   core.onServerEnded = (isOnRequest) => {

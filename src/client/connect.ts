@@ -3,7 +3,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { invalidInput } from '../base/errors.ts';
+import { invalidInput, type QuorateError } from '../base/errors.ts';
 import { backgroundClock } from '../base/node-clock.ts';
 import { Rng } from '../base/rng.ts';
 import { printable } from '../base/text/one-line.ts';
@@ -57,10 +57,16 @@ export async function connect(options?: ConnectOptions | string): Promise<Client
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
     processName: processName(),
     awaited: holdProcess(),
-    // biome-ignore lint/suspicious/noConsole: nobody else would learn why the program does nothing
-    onRefusal: ({ message }: Error) => console.error(`quorate: ${printable(message)}`),
+    onRefusal: print,
+    onBroken: (error: QuorateError) =>
+      backgroundClock.afterTurn(() => (settings.onRefusal ?? print)(error)),
   };
   return connectWith(settings, deps, signal);
+}
+
+function print({ message, cause }: Error): void {
+  // biome-ignore lint/suspicious/noConsole: nobody else would learn why the program does nothing
+  console.error(`quorate: ${printable(message)}`, ...(cause === undefined ? [] : [cause]));
 }
 
 /** Connects with a given network, clock and random number generator. @internal */
@@ -87,7 +93,9 @@ export async function connectWith(
   const where = settings.targets.join(', ');
   const limit = `${settings.timeoutMillis / 1000} s`;
   const error =
-    core.rejection ?? core.link.unserved(`no server answered at ${where} within ${limit}`);
+    core.fault ??
+    core.rejection ??
+    core.link.unserved(`no server answered at ${where} within ${limit}`);
   await core.end();
   throw signal?.aborted ? abortReason(signal) : error;
 }

@@ -22,8 +22,8 @@ import type { ClientSettings, LocalServer } from './options.ts';
 import type { Reader } from './readers/reader.ts';
 import { Watches } from './readers/watch.ts';
 import { AbortWatch } from './support/abort.ts';
+import { guardedClock, guardOf } from './support/guard.ts';
 import { Refusals } from './support/refusals.ts';
-import type { RunningClock } from './support/running-clock.ts';
 import { type Ticked, type Ticker, tickerOf } from './support/ticker.ts';
 
 /** How long closing waits until the leases are revoked. It is longer than most failovers. */
@@ -50,6 +50,9 @@ export interface ClientDeps {
   readonly processName?: string;
   /** Stands in for the option `onRefusal` if that is not set. @default does nothing */
   readonly onRefusal?: (error: QuorateError) => void;
+  /** Called after an exception in the library has closed the client. The exception is the error's
+   * `cause`. @default throws the exception again */
+  readonly onBroken?: (error: QuorateError) => void;
   /** Called with true when a caller begins to wait for the client, and with false when none waits
    * any more. The process must not exit in between. @default does nothing */
   readonly awaited?: (isAwaited: boolean) => void;
@@ -60,7 +63,7 @@ export class ClientCore implements Ticked {
   readonly settings: ClientSettings;
   readonly clock: Clock;
   /** The clock for the deadlines of calls. It stands still while the event loop is blocked. */
-  readonly runningClock: RunningClock;
+  readonly runningClock: Clock;
   readonly rng: Rng;
   readonly processName: string;
   readonly link: Link;
@@ -76,6 +79,10 @@ export class ClientCore implements Ticked {
   onMoved: (move: ClusterMove) => void = () => {};
   /** Called when the server of the option `server` has ended. */
   onServerEnded: (isOnRequest: boolean) => void = () => {};
+  /** Called when an exception in the library must close the client, at once. */
+  onBroken: () => Promise<unknown> = () => this.end();
+  /** The error for that exception; null: there was none. */
+  fault: QuorateError | null = null;
   /** The embedded server whose program this client shares. */
   readonly server: NonNullable<ClientDeps['serverProgram']> | null;
   #program: Program | null = null;
@@ -83,6 +90,7 @@ export class ClientCore implements Ticked {
   readonly #awaited: (isAwaited: boolean) => void;
   #second: ClientCore | null = null;
   readonly #ticker: Ticker;
+  readonly #guard = guardOf((error) => this.#break(error));
   #isEnded = false;
   /** Whether the last event for the option `onConnection` was `connected`. */
   #isConnected = false;
@@ -98,14 +106,16 @@ export class ClientCore implements Ticked {
   rejection: QuorateError | null = null;
 
   constructor(settings: ClientSettings, deps: ClientDeps) {
-    const { clock, dialer, rng } = deps;
-    this.#ticker = tickerOf(clock);
-    const { runningClock } = this.#ticker;
+    const { dialer, rng } = deps;
+    const guard = this.#guard;
+    this.#ticker = tickerOf(deps.clock);
+    const clock = guardedClock(deps.clock, guard);
+    const runningClock = guardedClock(this.#ticker.runningClock, guard);
     const targets = new Targets(settings.targets, settings.inOrder, rng);
     const binding = new ClusterBinding(settings.clusterId);
     const link = new Link(
       settings,
-      { clock: runningClock, rng, dialer, targets, binding, login: deps.login },
+      { clock: runningClock, rng, dialer, targets, binding, guard, login: deps.login },
       {
         moved: (move) => this.#moved(move),
         opened: () => this.#opened(),
@@ -127,7 +137,8 @@ export class ClientCore implements Ticked {
     this.#deps = deps;
     this.server = (settings.join === null && deps.serverProgram) || null;
     this.#awaited = deps.awaited ?? (() => {});
-    this.refusals = new Refusals(clock, settings.onRefusal ?? deps.onRefusal ?? (() => {}));
+    // What the program's own listeners throw is no mistake of the library, and is not guarded.
+    this.refusals = new Refusals(deps.clock, settings.onRefusal ?? deps.onRefusal ?? (() => {}));
     const parts = { link, clock: runningClock, rng };
     this.session = new Session(settings, parts, () => this.requests.doubtsEnded());
     this.requests = new Requests(parts, this.session);
@@ -167,7 +178,10 @@ export class ClientCore implements Ticked {
         ...{ clock, rng, dialer, login, token, targets, bytesMax: messageBytesMax },
         binding: new ClusterBinding(settings.clusterId ?? binding.clusterId),
         report: (what, { code, message }) =>
-          onRefusal?.(new QuorateError(code, `${what}: ${message}`)),
+          this.#deps.clock.afterTurn(() =>
+            onRefusal?.(new QuorateError(code, `${what}: ${message}`)),
+          ),
+        guard: this.#guard,
         hold: (isHeld) => this.holdProcess(isHeld),
       },
     );
@@ -198,7 +212,8 @@ export class ClientCore implements Ticked {
       resolve: dialer.resolve,
       stop: async () => {},
     };
-    const deps = { ...this.#deps, dialer: shared, awaited: () => {} };
+    const onBroken = (error: QuorateError): void => this.#break(error);
+    const deps = { ...this.#deps, dialer: shared, awaited: () => {}, onBroken };
     this.#second ??= new ClientCore(own, deps);
     return this.#second;
   }
@@ -258,11 +273,14 @@ export class ClientCore implements Ticked {
   async #end(leases: readonly number[]): Promise<void> {
     this.#isEnded = true;
     this.#awaited(true);
-    const error = closedError();
-    if (this.server === null) this.#program?.end('this client is closed');
+    const error = this.fault ?? closedError();
     this.session.failAll(error);
     this.requests.end(error);
-    for (const reader of this.readers) reader.close();
+    for (const reader of this.readers) {
+      if (this.fault === null) reader.close();
+      else reader.fail(error);
+    }
+    if (this.server === null) this.#program?.end(this.fault?.message ?? 'this client is closed');
     const { link, session } = this;
     for (const lease of leases) this.#unrevoked.add(lease);
     if (leases.length > 0) await this.#revokeAll();
@@ -281,6 +299,17 @@ export class ClientCore implements Ticked {
     } finally {
       this.#awaited(false);
     }
+  }
+
+  /** Closes the client after an exception in a timer or an event of a socket. Its state may be
+   * wrong now, so what the closing throws is dropped. */
+  #break(error: QuorateError): void {
+    if (this.fault !== null) return;
+    this.fault = error;
+    this.#firstOpening?.(false);
+    Promise.try(this.onBroken).catch(() => this.#awaited(false));
+    if (this.#deps.onBroken === undefined) throw error.cause;
+    this.#deps.onBroken(error);
   }
 
   /**
@@ -335,7 +364,7 @@ export class ClientCore implements Ticked {
     const { address, trouble } = this.link;
     const type = isConnected ? 'connected' : 'disconnected';
     const reason = isConnected ? '' : trouble.replace(`${address}: `, '');
-    this.clock.afterTurn(() => onConnection({ type, address, reason }));
+    this.#deps.clock.afterTurn(() => onConnection({ type, address, reason }));
   }
 
   #opened(): void {
@@ -383,6 +412,15 @@ export class ClientCore implements Ticked {
   }
 
   tick(nowMillis: number, runningMillis: number): boolean {
+    let goesOn = false;
+    this.#guard(() => {
+      goesOn = this.#check(nowMillis, runningMillis);
+    })();
+    return goesOn;
+  }
+
+  /** Checks the time limits. @returns whether anything is pending */
+  #check(nowMillis: number, runningMillis: number): boolean {
     this.link.checkProgress(runningMillis, this.session.sentBytes);
     const isConnected = this.link.isOpen && !this.link.isStalled;
     if (isConnected !== this.#isConnected) this.#reportConnection(isConnected);

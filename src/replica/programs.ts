@@ -27,6 +27,8 @@ export type NewProgram = Pick<ProgramEntry, 'name' | 'epoch' | 'startedAt' | 'ki
 export interface ProgramLink {
   /** Whether the program must read before it gets more. `drained` of its attachment ends that. */
   isFull(): boolean;
+  /** All bytes that have come from the program, also those of a step that is not complete. */
+  receivedBytes(): number;
   send(event: ProgramEvent): void;
   /** Whether the program may get the messages of a topic. */
   mayHandle(topic: string): boolean;

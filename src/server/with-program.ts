@@ -12,6 +12,7 @@ import { ClusterBinding } from '../client/connection/cluster-binding.ts';
 import { Targets } from '../client/connection/targets.ts';
 import { Program } from '../client/fleet/program.ts';
 import { resolveOptions } from '../client/options.ts';
+import { guardedClock, guardOf } from '../client/support/guard.ts';
 import type { ClientDialer } from '../transport/transport.ts';
 import type { InnerServer, Server } from './server.ts';
 import type { ServerConfig } from './settings/config.ts';
@@ -34,8 +35,16 @@ export function withProgram(inner: InnerServer, config: ServerConfig, log: Log) 
     stop: () => local.stop(),
   };
   const settings = resolveOptions({ targets: [ownAddress] });
-  const program = new Program({ kind: 'server', label: config.id, tags: {} }, settings, {
-    ...{ clock: backgroundClock, rng, dialer, token: randomUUID },
+  const guard = guardOf((error) => {
+    if (program.isEnded) return;
+    log.error(
+      { error: (error.cause as Error | null)?.stack },
+      'an error has ended the messages of this program',
+    );
+    program.end(error.message);
+  });
+  const program: Program = new Program({ kind: 'server', label: config.id, tags: {} }, settings, {
+    ...{ clock: guardedClock(backgroundClock, guard), guard, rng, dialer, token: randomUUID },
     targets: new Targets(settings.targets, true, rng),
     binding: new ClusterBinding('any'),
     bytesMax: memoryBudget(config.memoryBytesMax).messages,

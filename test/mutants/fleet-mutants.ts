@@ -7,6 +7,8 @@ import type { Mutant } from './mutant.ts';
 
 const killer = { file: 'sim/scenarios/fleet-worlds.long.test.ts', test: 'shards have one owner' };
 
+const hardNetworks = { file: 'sim/scenarios/hard-networks.long.test.ts', test: 'generated worlds' };
+
 export const fleetMutants: readonly Mutant[] = [
   {
     name: 'shard-freed-under-its-handler',
@@ -69,11 +71,43 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'copy-of-a-message-handled',
-    file: 'src/client/fleet/program.ts',
+    file: 'src/client/fleet/deliveries.ts',
     from: 'if (!this.#isNew(name, id)) return;',
     to: '',
     killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'a rolling restart' },
     why: 'a program that moves to another server handles a message twice',
+  },
+  {
+    name: 'program-stays-at-a-cut-off-server',
+    file: 'src/client/connection/server-choice.ts',
+    from: "return this.lacksMajority ? 'led' : null;",
+    to: 'return null;',
+    killer: hardNetworks,
+    why: 'nobody reaches a program for as long as its server is cut off, although a majority works',
+  },
+  {
+    name: 'busy-line-dead-for-its-program',
+    file: 'src/client/connection/progress.ts',
+    from: 'silentMillis: Math.min(callMillis, this.silentMillis),',
+    to: 'silentMillis: callMillis,',
+    killer: hardNetworks,
+    why: 'a program leaves its server in the middle of each large message on a slow network',
+  },
+  {
+    name: 'busy-line-dead-for-its-server',
+    file: 'src/cluster/messages/attachment.ts',
+    from: 'if (receivedBytes > this.#receivedBytes) this.heard();',
+    to: '',
+    killer: hardNetworks,
+    why: 'a program that sends a large message on a slow network counts as failed',
+  },
+  {
+    name: 'move-ends-on-a-line-that-is-gone',
+    file: 'src/client/fleet/move.ts',
+    from: "name === 'draining' ? currentLost(alone)",
+    to: "name === 'draining' ? currentLost({ ...state, stage: { name, current } as never })",
+    killer: hardNetworks,
+    why: 'a timer of the library throws when all servers fall silent during a move',
   },
   {
     name: 'hole-in-a-stream-not-reported',

@@ -103,7 +103,8 @@ export class Caller {
    * @throws QuorateError if the client is closed.
    */
   begin(): void {
-    if (this.core.isEnded) throw new QuorateError('STOPPING', closedText);
+    if (this.core.isEnded)
+      throw new QuorateError('STOPPING', this.core.fault?.message ?? closedText);
     this.core.startTicking();
   }
 

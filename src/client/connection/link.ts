@@ -15,11 +15,12 @@ import { QuorateError } from '../../base/errors.ts';
 import type { Rng } from '../../base/rng.ts';
 import { transmissionMillis } from '../../base/transmission-time.ts';
 import { batchResponseOf, errorOf } from '../../proto/client/api.ts';
-import type { Login, ServerHello } from '../../proto/client/client-messages.ts';
+import type { Login } from '../../proto/client/client-messages.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import { copyOf, type Decoded, ProtobufError, type Writable } from '../../proto/protobuf.ts';
 import type { ClientDialer, ClientStream } from '../../transport/transport.ts';
 import type { ClientSettings } from '../options.ts';
+import type { Guard } from '../support/guard.ts';
 import type { ClusterBinding, ClusterMove } from './cluster-binding.ts';
 import { Connection, type Receiver, type Reply } from './connection.ts';
 import type { Progress, Waits } from './progress.ts';
@@ -95,9 +96,13 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** Called when the server has accepted the TCP connection. */
   readonly accepted: () => void;
-  /** Whether the server is worth a move. @default any server of the client's cluster is */
-  readonly isWanted?: (hello: ServerHello) => boolean;
 }
+
+/** The server that a link looks for while its connection still works: any other, or one that has a
+ * leader. */
+export type Sought = 'other' | 'led';
+
+type ServerHello = Decoded<v1.BatchResponse_Hello>;
 
 /** What the link works with. */
 export interface LinkDeps {
@@ -106,6 +111,8 @@ export interface LinkDeps {
   readonly dialer: ClientDialer;
   readonly targets: Targets;
   readonly binding: ClusterBinding;
+  /** Wraps the handlers of a stream's events. */
+  readonly guard: Guard;
   /** The credentials that are sent in the first message of each stream. @default none */
   readonly login?: Login | undefined;
 }
@@ -140,6 +147,7 @@ export class Link {
    * its own server may be dialled again.
    */
   #stall: { readonly cause: keyof Waits; readonly mayRedial: boolean } | null = null;
+  #sought: Sought | null = null;
   /**
    * How often the client has left a server for a stall since a call last succeeded. Stalls of
    * writes are counted separately, since the last successful write.
@@ -183,8 +191,11 @@ export class Link {
       },
       rejected: (error) => handlers.rejected(error),
       isNeeded: () => handlers.isNeeded(),
-      isInUse: (address) =>
-        this.#stall?.mayRedial === false && this.serverAddresses.includes(address),
+      isInUse: (address) => {
+        const isKept = this.#stall === null ? this.#sought !== null : !this.#stall.mayRedial;
+        return isKept && this.serverAddresses.includes(address);
+      },
+      isPatient: () => this.#needsLeader,
     });
   }
 
@@ -250,7 +261,23 @@ export class Link {
 
   /** Starts to look for a server, unless one is in use or being looked for. */
   open(): void {
-    if (!this.#ended && this.#connection === null && this.#offer === null) this.#search.begin();
+    const isContent = this.#connection !== null && this.#sought === null;
+    if (!this.#ended && !isContent && this.#offer === null) this.#search.begin();
+  }
+
+  /** Looks for a better server until one is found, while the server in use still serves.
+   * @param sought null: that server is good enough again */
+  seek(sought: Sought | null): void {
+    if (sought === this.#sought || this.#connection === null) return;
+    this.#sought = sought;
+    if (this.#stall !== null) return;
+    this.#search.end();
+    this.#replace();
+  }
+
+  /** Whether only a server with a leader is better than the one in use. */
+  get #needsLeader(): boolean {
+    return this.#sought === 'led' && this.#stall === null;
   }
 
   /** Registers a receiver, and returns the id for the request that it is about to `post`. */
@@ -314,11 +341,11 @@ export class Link {
       attempt.accepted();
     });
     const connection = new Connection(stream, { address, connectMillis }, this.#clock);
-    return await this.#adopt(stream, connection, attempt);
+    return await this.#adopt(stream, connection, attempt.signal);
   }
 
-  #adopt(stream: ClientStream, connection: Connection, attempt: Attempt): Promise<boolean> {
-    const { signal } = attempt;
+  #adopt(stream: ClientStream, connection: Connection, signal: AbortSignal): Promise<boolean> {
+    const { guard } = this.#deps;
     return new Promise((resolve, reject) => {
       let isWaiting = true;
       const stopWaiting = (): void => {
@@ -337,19 +364,21 @@ export class Link {
         fail(new Error(`no welcome within ${limitMillis} ms`));
       });
       signal.addEventListener('abort', giveUp);
-      stream.onDrain(() => this.#drained(connection));
-      stream.onClose((reason) => {
+      const closed = (reason: string): void => {
         if (isWaiting) fail(new Error(reason));
         else this.#closed(connection, reason);
-      });
-      stream.onFrames((frames) => {
+      };
+      const received = (frames: readonly Uint8Array[]): void => {
         if (!isWaiting) return this.#receive(connection, frames);
-        const hello = this.#validate(frames, connection.address, attempt);
+        const hello = this.#validate(frames, connection.address);
         if (hello instanceof Error) return fail(hello);
         stopWaiting();
         this.#begin(connection, hello, resolve);
         this.#receive(connection, frames.slice(1));
-      });
+      };
+      stream.onDrain(guard(() => this.#drained(connection)));
+      stream.onClose(guard(closed));
+      stream.onFrames(guard(received));
       if (signal.aborted) giveUp();
     });
   }
@@ -383,6 +412,8 @@ export class Link {
       this.#trouble = '';
       this.#fresh = true;
       this.#targets.left(this.#address);
+      // A patient search may be in a long pause.
+      if (this.#needsLeader) this.#search.end();
     }
     this.#lastLeft = { address: this.#address, reason: stallReasonOf(cause, limits) };
     const { timeoutMillis, attemptTimeoutMillis } = this.#settings;
@@ -412,6 +443,7 @@ export class Link {
     this.#stall = null;
     this.#lastLeft = null;
     this.#search.end();
+    if (this.#sought !== null) this.#replace();
   }
 
   /** Called when a reply shows that the server in use works. Resets the counts of failures. */
@@ -440,16 +472,12 @@ export class Link {
   /**
    * Returns the server's hello from the first frame of a stream, or why the server cannot be used.
    */
-  #validate(
-    [first = nothing]: readonly Uint8Array[],
-    address: string,
-    { isWanted }: Attempt,
-  ): ServerHello | Error {
+  #validate([first = nothing]: readonly Uint8Array[], address: string): ServerHello | Error {
     const hello = readMessage(first)?.hello ?? null;
     if (hello === null) return new Error('it answers, but not as a Quorate server');
     if (this.#ended) return new Error('the client is closed');
     if (this.#offer !== null) return new Error('another server has answered first');
-    if (isWanted?.(hello) === false) return new Error('it is no better than the server in use');
+    if (this.#needsLeader && !hello.hasLeader) return new Error('it has no leader either');
     return this.#deps.binding.error(address, hello) ?? hello;
   }
 
@@ -505,8 +533,10 @@ export class Link {
     if (connection === this.#connection) {
       const stayMillis = this.#clock.monotonicMillis() - this.#openedAtMillis;
       if (stayMillis >= stayAttempts * this.#settings.attemptTimeoutMillis) this.#targets.stayed();
+      if (this.#needsLeader) this.#search.end();
       this.#connection = null;
       this.#stall = null;
+      this.#sought = null;
       this.window.closed();
       this.#handlers.closed(isReplaced);
     } else {

@@ -15,11 +15,11 @@ import type { ClientSettings } from '../options.ts';
 import type { Targets } from './targets.ts';
 
 /**
- * The pauses between dials are this many times longer once the client's cluster seems to be gone:
- * five seconds at most. That spares the servers of the other cluster, which have their own clients
- * to accept.
+ * The pauses between dials are this many times longer once the client's cluster seems to be gone,
+ * or to have no leader: five seconds at most. That spares the servers of the other cluster, which
+ * have their own clients to accept, and servers that must hold an election.
  */
-const lostSlowness = 5;
+const patientSlowness = 5;
 
 /** A cluster counts as gone after this share of a request's time limit: the search begins a moment
  * after the request, and its reason must be known when the request fails. */
@@ -51,11 +51,10 @@ export interface SearchDeps {
   /** Called when every given server has failed, and one has rejected the secret or certificate. */
   rejected?(error: QuorateError): void;
   isNeeded(): boolean;
-  /**
-   * Whether this address leads to the stalled server that the client still uses, and is not
-   * dialled.
-   */
+  /** Whether this address leads to the server that the client still uses, and is not dialled. */
   isInUse(address: string): boolean;
+  /** Whether the search may last as long as an outage. @default false */
+  isPatient?(): boolean;
 }
 
 export class Search {
@@ -136,7 +135,7 @@ export class Search {
       void this.#dial(address);
       return;
     }
-    const slowness = this.lostCluster === null ? 1 : lostSlowness;
+    const slowness = this.lostCluster !== null || this.#deps.isPatient?.() ? patientSlowness : 1;
     this.#pause = this.#deps.clock.after(delayMillis * slowness, () => {
       this.#pause = null;
       void this.#dial(address);

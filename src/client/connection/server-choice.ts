@@ -5,6 +5,10 @@
  * the status again when that server reports a change, or is silent while only follows are open, or
  * while there may be a better server. Source: docs/adr/0024.
  *
+ * A server without a leader sends other connections away, but keeps one that carries messages,
+ * because those work without a majority. Such a connection moves only to a server that has a
+ * leader, and so a majority.
+ *
  * Invariant: the stream in use serves until the next one is open. So a move that fails does no
  * harm: any server accepts any request.
  */
@@ -17,7 +21,7 @@ import type { ClusterStatus, MemberStatus } from '../../proto/client/client-mess
 import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
 import type { ClientSettings } from '../options.ts';
 import type { Receiver, Reply } from './connection.ts';
-import type { LinkUserDeps } from './link.ts';
+import type { LinkUserDeps, Sought } from './link.ts';
 import type { Targets } from './targets.ts';
 
 const probeEveryMillis = 2000;
@@ -51,6 +55,10 @@ const moveMillisMax = 60_000;
  */
 const sameDistanceMillis = 25;
 
+/** A server counts as lacking a majority after this time without a leader, milliseconds. Most
+ * elections are shorter. */
+const leaderlessMillisMin = 1000;
+
 /**
  * The reasons to move to another server, the most important first: the server asks the client to
  * leave, the client needs the leader, or the server is far away.
@@ -62,6 +70,10 @@ type Goal = (typeof goals)[number];
 /** The parts of the client that `ServerChoice` uses. */
 export interface ServerChoiceDeps extends LinkUserDeps {
   readonly targets: Targets;
+  /** Whether the link carries a program's messages. Those are lost when their server stops, and
+   * miss the majority when it is cut off, so the link then searches until it has a better server.
+   * @default false */
+  readonly carriesMessages?: boolean;
 }
 
 /** Chooses the server of one client, and moves the client there. */
@@ -103,6 +115,11 @@ export class ServerChoice implements Receiver {
     this.#deps = deps;
   }
 
+  /** Whether the server in use has said that it has had no leader for some time. */
+  get lacksMajority(): boolean {
+    return (this.#status?.self.leaderless?.millis ?? 0) >= leaderlessMillisMin;
+  }
+
   /** Called when a new stream is open: asks the new server for its status at once. */
   opened(): void {
     this.#probeId = 0;
@@ -141,6 +158,7 @@ export class ServerChoice implements Receiver {
     if (isStopping) this.#failures.delete('away');
     this.#endPause();
     this.#ask();
+    if (this.#deps.carriesMessages) this.#considerMoving();
   }
 
   /** The server in use reports that its status has changed. */
@@ -175,7 +193,9 @@ export class ServerChoice implements Receiver {
     this.#roundTripMillis = Math.min(this.#roundTripMillis, this.#answerMillis);
     this.#status = status;
     const { self, leader } = status;
-    const sharedMillis = Math.min(self.clients * probeMillisEach, probeMillisMax);
+    // A program must learn soon that its server is cut off, however many clients that has.
+    const clients = this.#deps.carriesMessages ? 0 : self.clients;
+    const sharedMillis = Math.min(clients * probeMillisEach, probeMillisMax);
     this.#restMillis = Math.max(probeEveryMillis, leader === null ? 0 : sharedMillis);
     const mayLead = this.#settings.preferLeader && leader?.memberId !== self.memberId;
     this.#isOutdated = leader === null || mayLead || this.#isFar || this.#isAskedToLeave;
@@ -211,6 +231,7 @@ export class ServerChoice implements Receiver {
   /** Moves to a better server after a random delay, if a reason holds both before and after it. */
   #considerMoving(): void {
     const status = this.#status;
+    if (this.#deps.carriesMessages) return this.#deps.link.seek(this.#soughtForMessages);
     if (status === null || this.#pause || this.#seeking) return;
     const { rng, clock } = this.#deps;
     const nowMillis = clock.monotonicMillis();
@@ -229,6 +250,20 @@ export class ServerChoice implements Receiver {
     });
   }
 
+  get #soughtForMessages(): Sought | null {
+    const status = this.#status;
+    const own = status && ownMember(status);
+    const hasOthers = status?.members.some((one) => one !== own && isFit(one));
+    if (this.#isStopping || (this.#mustGo && hasOthers)) return 'other';
+    return this.lacksMajority ? 'led' : null;
+  }
+
+  /** Whether the server in use has asked the client to leave, and still has its reason. */
+  get #mustGo(): boolean {
+    const hasReason = this.#status !== null && shouldBeLeft(this.#status);
+    return this.#isStopping || (this.#isAskedToLeave && hasReason);
+  }
+
   /** The members that are worth a try for this goal; none if the server in use meets it. */
   #candidates(goal: Goal): readonly MemberStatus[] {
     const status = this.#status;
@@ -239,10 +274,7 @@ export class ServerChoice implements Receiver {
     const isBad = (address: string): boolean =>
       address === link.address || targets.isTried(address);
     const others = status.members.filter((one) => one !== own && !one.addresses.some(isBad));
-    if (goal === 'away') {
-      const mustGo = this.#isStopping || (this.#isAskedToLeave && shouldBeLeft(status));
-      return mustGo ? others.filter(isFit) : [];
-    }
+    if (goal === 'away') return this.#mustGo ? others.filter(isFit) : [];
     if (goal === 'leader') {
       const leader = this.#settings.preferLeader ? status.leader?.memberId : null;
       return others.filter(({ memberId, drained }) => memberId === leader && !drained);

@@ -3,7 +3,7 @@
  *
  * Invariant: no handler harms the program, or the handlers of other topics. Errors are caught, and
  * the messages whose handlers have not returned yet have a limit, of which a topic gets only a
- * part.
+ * part. Messages that running handlers wait for get further parts, so those handlers can end.
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.ts';
@@ -14,6 +14,10 @@ import type { MessageHandler } from '../types/fleet-shapes.ts';
 
 /** The longest text of a handler's error that is sent to its caller, characters. */
 const errorLengthMax = 4096;
+
+/** Messages of this depth share their room with deeper ones. Each depth may exceed the limit of
+ * memory by one message. */
+const depthMax = 7;
 
 /** Why a handler gave no result. For HANDLER_FAILED, `cause` has what it threw. */
 export interface Failure {
@@ -38,11 +42,19 @@ export function bytesOf({ topic, data }: ProgramMessage): number {
 /** Gets the error for which a topic gets no messages. */
 export type Refused = (error: QuorateError) => void;
 
-interface Topic {
-  readonly handler: MessageHandler<never>;
+/** Tells how many running handlers wait for the message with this data. */
+export type DepthOf = (data: unknown) => number;
+
+/** What the library's own handlers may add to their topic. */
+interface TopicHooks {
   readonly refused: Refused | undefined;
-  /** The memory of the messages whose handlers have not returned. */
-  bytes: number;
+  readonly depthOf: DepthOf | undefined;
+}
+
+interface Topic extends TopicHooks {
+  readonly handler: MessageHandler<never>;
+  /** The memory of the messages whose handlers have not returned, by their depth. */
+  readonly bytes: number[];
 }
 
 export class Handlers {
@@ -100,15 +112,15 @@ export class Handlers {
   }
 
   /** @returns a function that removes the handler, and tells whether it was still there */
-  add(name: string, handler: MessageHandler<never>, refused?: Refused): () => boolean {
+  add(name: string, handler: MessageHandler<never>, hooks: TopicHooks): () => boolean {
     if (this.#topics.has(name)) {
       throw new QuorateError('CONFLICT', `the topic "${name}" has a handler: remove that first`);
     }
-    const topic = { handler, refused, bytes: 0 };
+    const topic = { ...hooks, handler, bytes: Array<number>(depthMax + 1).fill(0) };
     this.#topics.set(name, topic);
     return () => {
       if (this.#topics.get(name) !== topic) return false;
-      this.#bytes -= topic.bytes;
+      for (const bytes of topic.bytes) this.#bytes -= bytes;
       return this.#topics.delete(name);
     };
   }
@@ -123,22 +135,20 @@ export class Handlers {
         message: `${this.#self} has no handler of "${name}"`,
       });
     }
-    // A topic may take as much as it leaves free, so that one whose handlers hang leaves half.
-    if (topic.bytes >= this.#bytesMax - this.#bytes && topic.bytes > 0) {
-      this.#counts.dropped += 1;
-      const why = `too many handlers of "${name}" on ${this.#self} have not returned yet`;
-      return end.failed({ code: 'OVERLOADED', message: why });
-    }
     const threw = (error: unknown): void => end.failed(this.failureOf(name, error));
     let result: unknown;
     try {
+      // Data is decoded early only for its depth, so that a refusal in a flood stays cheap.
+      const data = topic.depthOf && decodeValue(message.data);
+      const depth = Math.min(topic.depthOf?.(data) ?? 0, depthMax);
+      if (!this.#hasRoom(topic, depth)) return end.failed(this.#overloaded(name));
       result = topic.handler(
-        decodeValue(message.data) as never,
+        (data ?? decodeValue(message.data)) as never,
         message.name,
         message.user ?? null,
       );
       if (typeof (result as PromiseLike<unknown> | null)?.then === 'function') {
-        const release = this.#hold(name, topic, bytesOf(message), end);
+        const release = this.#hold(topic, message, depth, end);
         this.#running.set(end, Promise.resolve(result).then(end.returned, threw).finally(release));
         return;
       }
@@ -154,13 +164,30 @@ export class Handlers {
     return failureOf(`the handler of "${name}" on ${this.#self}`, error);
   }
 
+  /** A topic may take as much as it leaves free, so that one whose handlers hang leaves half. So
+   * may each of its depths. */
+  #hasRoom({ bytes }: Topic, depth: number): boolean {
+    const used = bytes[depth] as number;
+    return used === 0 || used < this.#bytesMax - this.#bytes;
+  }
+
+  #overloaded(name: string): Failure {
+    this.#counts.dropped += 1;
+    const message = `too many handlers of "${name}" on ${this.#self} have not returned yet`;
+    return { code: 'OVERLOADED', message };
+  }
+
   /** Counts a message whose handler runs. @returns a function for the end of the handler */
-  #hold(name: string, topic: Topic, bytes: number, end: HandlerEnd): () => void {
-    topic.bytes += bytes;
-    this.#bytes += bytes;
+  #hold(topic: Topic, message: ProgramMessage, depth: number, end: HandlerEnd): () => void {
+    const name = message.topic;
+    const count = (bytes: number): void => {
+      topic.bytes[depth] = (topic.bytes[depth] as number) + bytes;
+      if (this.#topics.get(name) === topic) this.#bytes += bytes;
+    };
+    const bytes = bytesOf(message);
+    count(bytes);
     return () => {
-      topic.bytes -= bytes;
-      if (this.#topics.get(name) === topic) this.#bytes -= bytes;
+      count(-bytes);
       this.#running.delete(end);
     };
   }

@@ -1,30 +1,37 @@
 /**
- * Keeps a program connected to a server, and moves it to another. A move has three steps: the next
- * line gets the topics, and all servers confirm that; the old line is read to its end; then the
- * next one is read. So a move loses nothing and keeps the order, and only copies must be dropped.
+ * Keeps a program connected for its messages. It joins the parts: a link finds servers and tests
+ * their life, and `ServerChoice` says when to leave one, both as for a client's other calls.
+ * move.ts has the rules of a move, and this file carries out their effects.
  *
- * Invariant: when a line ends in any other way, the program and its receivers are told, before any
- * later message.
+ * Invariants: no step of those rules runs inside another, and no code of the program runs inside a
+ * step. The program gets the events of one line after all those of the line before.
  */
 
-import type { Timer } from '../../base/clock.ts';
+import { afterEvents, type Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
-import type { ErrorInfo } from '../../base/errors.ts';
-import type { LinkDeps } from '../connection/link.ts';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import type { Connection } from '../connection/connection.ts';
+import { Link, type LinkDeps, type LinkHandlers } from '../connection/link.ts';
+import { ServerChoice } from '../connection/server-choice.ts';
 import type { ClientSettings } from '../options.ts';
-import { Line, type LineEvent, type LineHandlers, type Step } from './line.ts';
+import { RunningClock } from '../support/running-clock.ts';
+import { Line, type LineDeps, type LineEvent, type Step } from './line.ts';
+import { firstState, type MoveEffect, type MoveEvent, type MoveState, stepOf } from './move.ts';
 
 /** The time between two pings, milliseconds. */
 const tickMillis = 500;
 
-/** A program looks for another server after this many ticks without an answer. A tick that comes
- * late counts once, so the program's own pauses do not count. */
-const silentTicksMax = 4;
+/** The least silence for which a program leaves its server, milliseconds. Unlike other calls,
+ * messages are not repeated, so a needless change of the server would lose some. */
+const silentMillisMin = 2000;
 
 /** The id of the steps by which lines begin and end. Those of the program are far higher. */
 const ownId = 1;
 
 const gap: LineEvent = { $case: 'gap', value: {} };
+
+/** An event, with the line that has brought it and the bytes that it takes of that line's window. */
+type Arrival = readonly [Line, LineEvent, bytes: number];
 
 /** The program that uses the lines. */
 export interface LinesOwner {
@@ -35,7 +42,7 @@ export interface LinesOwner {
   tick(): void;
   /** @returns false: the next event must wait for a later turn of the event loop */
   received(event: LineEvent): boolean;
-  /** `sending` may have become a line. */
+  /** `isWritable` may have become true. */
   writable(): void;
   /** What was on its way may be lost. */
   broke(): void;
@@ -43,61 +50,105 @@ export interface LinesOwner {
   refused(error: ErrorInfo): void;
 }
 
+/** The lines of one program. */
 export class Lines {
-  readonly #settings: ClientSettings;
-  readonly #deps: LinkDeps;
   readonly #owner: LinesOwner;
-  /** Whether the program may change its server. One that embeds a server does not. */
-  readonly #mayMove: boolean;
-  #current: Line | null = null;
-  /** The line that is being opened, and what it has brought. `isReady`: all servers know of it. */
-  #next: { line: Line; isReady: boolean; held: [Line, LineEvent, number][] } | null = null;
-  /** What former lines may have lost, until the next has reported that. */
-  #lost = { calls: false, broadcasts: false };
-  readonly #events = new Queue<readonly [Line, LineEvent, number]>();
+  /** Stands still while the event loop is blocked, so the program's own pauses are no silence. */
+  readonly #clock: RunningClock;
+  readonly #link: Link;
+  /** Null: the program embeds its server, and stays with it. */
+  readonly #choice: ServerChoice | null;
+  readonly #lineDeps: LineDeps;
+  #state: MoveState<Line> = firstState;
+  /** The events for move.ts that have no step yet. The first one is having its step. */
+  readonly #pending = new Queue<MoveEvent<Line>>();
+  /** What the next line has brought, and what waits for the program. */
+  #held: Arrival[] = [];
+  readonly #arrivals = new Queue<Arrival>();
   #hasGap = false;
   #isPaused = false;
-  #epoch = 0;
   #timer: Timer | null = null;
-  /** Called when the program has left; null: it does not leave. */
-  #left: (() => void) | null = null;
+  /** Since when the members of a majority cannot reach the program; null: they can. */
+  #unreachableSinceMillis: number | null = null;
+  /** Called when the program has left. */
+  #left = (): void => {};
 
   constructor(settings: ClientSettings, deps: LinkDeps, owner: LinesOwner, mayMove: boolean) {
-    this.#settings = settings;
-    this.#deps = deps;
+    const { rng, targets } = deps;
+    const clock = new RunningClock(deps.clock);
+    const attemptTimeoutMillis = Math.max(settings.attemptTimeoutMillis, silentMillisMin);
+    // With this time limit, a silent server is itself dialled again at once, in case only the
+    // connection is dead. The other members would soon count the program as failed.
+    const limits = { attemptTimeoutMillis, timeoutMillis: 2 * attemptTimeoutMillis };
+    const link = new Link({ ...settings, ...limits }, { ...deps, clock }, this.#linkHandlers());
+    const stays = { ...settings, preferLeader: false, preferNear: false };
+    const choiceDeps = { link, clock, rng, targets, carriesMessages: true };
     this.#owner = owner;
-    this.#mayMove = mayMove;
+    this.#clock = clock;
+    this.#link = link;
+    this.#choice = mayMove ? new ServerChoice(stays, choiceDeps) : null;
+    this.#lineDeps = {
+      link,
+      clock,
+      received: (line, event, bytes) => this.#received(line, event, bytes),
+      refused: (line, error) => {
+        const isNew = line === this.#state.stage.next;
+        link.drop(line.connection, error.message);
+        if (isNew) owner.refused(error);
+      },
+    };
   }
 
-  /** The line that takes messages now; null: they must wait. */
-  get sending(): Line | null {
-    const line = this.#next?.isReady ? null : this.#current;
-    return line?.link.isWritable ? line : null;
+  /** Whether `send` may be called. Otherwise messages must wait. */
+  get isWritable(): boolean {
+    const { name, current } = this.#state.stage;
+    return name !== 'draining' && current?.connection.isWritable === true;
+  }
+
+  get isConnected(): boolean {
+    return this.#state.stage.current !== undefined;
+  }
+
+  /** Whether there is a line that passes its test of life, although it may be slow. */
+  get isWorking(): boolean {
+    return this.isConnected && !this.#state.isStalled;
+  }
+
+  /** For how long the program has had no working line to a server with a majority, milliseconds. */
+  get unreachableMillis(): number {
+    const sinceMillis = this.#unreachableSinceMillis;
+    return sinceMillis === null ? 0 : this.#clock.monotonicMillis() - sinceMillis;
   }
 
   /** Why there is no line, in one line of text. */
   get trouble(): string {
-    return this.#next?.line.link.trouble || 'no server has answered';
-  }
-
-  get isConnected(): boolean {
-    return this.#current !== null;
+    return this.#link.trouble || 'no server has answered';
   }
 
   get isStarted(): boolean {
-    return this.#epoch > 0;
+    return this.#timer !== null;
   }
 
   start(): void {
     if (this.isStarted) return;
-    this.#open();
     this.#tickLater();
+    this.#link.open();
   }
 
-  /** Sends a change of the program's state to each server that has the state. */
+  /** Sends a message or a flush on the current line. */
+  send(step: Step): void {
+    const { stage, hasBroadcast } = this.#state;
+    stage.current?.send(step);
+    if (hasBroadcast || step.$case !== 'message' || step.value.kind !== 'broadcast') return;
+    this.#apply({ type: 'broadcastSent' });
+  }
+
+  /** Sends a change of the program's state to each server that has the state. A later line gets it
+   * in its introduction. */
   tell(step: Step): void {
-    this.#current?.send(step);
-    this.#next?.line.send(step);
+    const { current, next } = this.#state.stage;
+    current?.send(step);
+    next?.send(step);
   }
 
   /** Reports a gap before the next event, because the program itself has dropped a broadcast. */
@@ -105,133 +156,144 @@ export class Lines {
     this.#hasGap = true;
   }
 
-  /** Leaves in order, which needs a line that is `sending`, and then calls `done`. */
+  /** Leaves in order, which needs `isWritable`, and then calls `done`. */
   leave(done: () => void): void {
-    if (this.#current === null || this.#next?.isReady) return done();
     this.#left = done;
-    this.#next?.line.close();
-    this.#next = null;
-    this.#current.send({ $case: 'leave', value: ownId });
+    this.#apply({ type: 'leaveAsked' });
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#left = () => {};
-    this.#current?.close();
-    this.#next?.line.close();
-    this.#current = this.#next = null;
+    this.#apply({ type: 'stopped' });
   }
 
-  #open(): void {
-    if (this.#next !== null || this.#left !== null) return;
-    if (this.#current !== null) this.#deps.targets.left(this.#current.link.address);
-    this.#epoch += 1;
-    const line = new Line(this.#settings, this.#deps, this.#handlers);
-    this.#next = { line, isReady: false, held: [] };
-    line.link.open();
+  #linkHandlers(): LinkHandlers {
+    const lineOf = (connection: Connection): Line | undefined => {
+      const { current, next } = this.#state.stage;
+      return [current, next].find((line) => line?.connection === connection);
+    };
+    return {
+      overlap: {
+        offered: (connection) => {
+          this.#test();
+          this.#apply({ type: 'offered', line: new Line(connection, this.#lineDeps) });
+        },
+        ended: (connection) => {
+          const line = lineOf(connection);
+          if (line !== undefined) this.#apply({ type: 'ended', line });
+        },
+      },
+      opened: () => this.#choice?.opened(),
+      closed: (isReplaced) => this.#choice?.closed(isReplaced),
+      askedToLeave: (isStopping) => this.#choice?.askedToLeave(isStopping),
+      statusChanged: () => this.#choice?.statusChanged(),
+      drained: () => this.#owner.writable(),
+      rejected: (error) => this.#owner.refused(error),
+      isNeeded: () => this.#state.stage.name !== 'leaving' && this.#state.stage.name !== 'left',
+      moved: () => {},
+    };
   }
 
-  readonly #handlers: LineHandlers = {
-    opened: (line) => {
-      const isMove = this.#current !== null && this.#current.silentTicks <= silentTicksMax;
-      for (const step of this.#owner.introduction(this.#epoch, isMove)) line.send(step);
-      line.send({ $case: 'flush', value: ownId });
-    },
-    received: (line, event, bytes) => this.#received(line, event, bytes),
-    drained: () => this.#owner.writable(),
-    askedToLeave: (line) => {
-      if (this.#mayMove && line === this.#current) this.#open();
-    },
-    ended: (line, error) => {
-      if (line === this.#current) return this.#endCurrent(false);
-      this.#deps.targets.left(line.link.address);
-      const wasReady = this.#next?.isReady;
-      this.#next = null;
-      if (error !== null) this.#owner.refused(error);
-      // The old line has been told to end already, and misses what comes from then on.
-      if (wasReady) this.#endCurrent(false);
-      else this.#open();
-    },
-  };
+  /** Gives an event its step. An effect may cause further events, which get theirs afterwards. */
+  #apply(event: MoveEvent<Line>): void {
+    const pending = this.#pending;
+    const before = this.#state.stage.current;
+    pending.push(event);
+    if (pending.length > 1) return;
+    try {
+      for (let next = pending.at(0); next !== undefined; next = pending.at(0)) {
+        const [state, ...effects] = stepOf(this.#state, next);
+        this.#state = state;
+        for (const effect of effects) this.#carryOut(effect);
+        pending.shift();
+      }
+    } finally {
+      // After an exception, the client closes, and `stop` must still get its step.
+      pending.drain();
+    }
+    if (!this.isConnected || this.#state.stage.current === before) return;
+    this.#owner.writable();
+    this.#deliver();
+  }
+
+  #carryOut(effect: MoveEffect<Line>): void {
+    switch (effect.type) {
+      case 'introduce': {
+        const { line, epoch, isMove } = effect;
+        this.#held = [];
+        for (const step of this.#owner.introduction(epoch, isMove)) line.send(step);
+        return line.send({ $case: 'flush', value: ownId });
+      }
+      case 'finish':
+        return effect.line.send({ $case: effect.isLeaving ? 'leave' : 'moved', value: ownId });
+      case 'failSent':
+        return this.#owner.broke();
+      case 'use':
+        return this.#use(effect);
+      case 'close':
+        effect.line.cancel();
+        return this.#link.drop(effect.line.connection, 'the program has left this server');
+      case 'stop':
+        this.#timer?.cancel();
+        this.#link.end();
+        return this.#left();
+    }
+  }
+
+  #use({ line, former, loss }: Extract<MoveEffect<Line>, { type: 'use' }>): void {
+    former?.cancel();
+    this.#link.use(line.connection);
+    this.#link.served();
+    if (loss.calls || loss.broadcasts) line.send({ $case: 'broke', value: loss });
+    if (loss.calls) this.#arrivals.push([line, gap, 0]);
+    for (const arrival of this.#held.splice(0)) this.#arrivals.push(arrival);
+  }
 
   #received(line: Line, event: LineEvent, bytes: number): void {
-    const next = line === this.#next?.line ? this.#next : null;
-    if (event.$case === 'pong') this.#deps.targets.learn(event.value.addresses, 0);
-    else if (event.$case !== 'done' || event.value.id !== ownId) {
-      (next?.held ?? this.#events).push([line, event, bytes]);
-      return this.#pump();
-    } else if (next === null) {
-      const { code } = event.value.error ?? {};
-      this.#lost.broadcasts ||= code !== undefined && line.hasBroadcast;
-      return this.#endCurrent(code === undefined || code === 'UNREACHABLE');
-    } else {
-      next.isReady = true;
-      this.#deps.targets.succeeded(line.link.address);
-      const old = this.#current;
-      if (old === null) this.#promote();
-      else if (old.silentTicks > silentTicksMax) this.#endCurrent(false);
-      else old.send({ $case: 'moved', value: ownId });
+    if (event.$case === 'done' && event.value.id === ownId) {
+      line.grant(bytes);
+      const code = (event.value.error?.code ?? null) as ErrorCode | null;
+      this.#apply({ type: 'confirmed', line, code });
+    } else if (event.$case === 'pong') line.grant(bytes);
+    else if (line === this.#state.stage.next) this.#held.push([line, event, bytes]);
+    else {
+      this.#arrivals.push([line, event, bytes]);
+      this.#deliver();
     }
-    line.grant(bytes);
   }
 
-  /** @param isClean all that was on its way has arrived, in both directions */
-  #endCurrent(isClean: boolean): void {
-    const line = this.#current as Line;
-    line.close();
-    this.#current = null;
-    if (this.#left !== null) return this.#left();
-    if (!isClean) {
-      this.#lost = { calls: true, broadcasts: line.hasBroadcast || this.#lost.broadcasts };
-      this.#deps.targets.left(line.link.address);
-      this.#owner.broke();
-    }
-    if (this.#next?.isReady) this.#promote();
-    else this.#open();
-  }
-
-  #promote(): void {
-    const { line, held } = this.#next as { line: Line; held: [Line, LineEvent, number][] };
-    [this.#current, this.#next] = [line, null];
-    const lost = this.#lost;
-    this.#lost = { calls: false, broadcasts: false };
-    if (lost.calls || lost.broadcasts) line.send({ $case: 'broke', value: lost });
-    // If this line breaks too, the notice may be lost with it.
-    line.hasBroadcast = lost.broadcasts;
-    if (lost.calls) this.#events.push([line, gap, 0]);
-    for (const item of held) this.#events.push(item);
-    this.#owner.writable();
-    this.#pump();
-  }
-
-  #pump(): void {
-    while (!this.#isPaused && (this.#hasGap || this.#events.length > 0)) {
-      const [line, event = gap, bytes = 0] = this.#hasGap ? [] : (this.#events.shift() ?? []);
+  #deliver(): void {
+    while (!this.#isPaused && (this.#hasGap || this.#arrivals.length > 0)) {
+      const [line, event = gap, bytes = 0] = this.#hasGap ? [] : (this.#arrivals.shift() ?? []);
       this.#hasGap = false;
       line?.grant(bytes);
       if (this.#owner.received(event)) continue;
       this.#isPaused = true;
-      this.#deps.clock.afterTurn(() => {
+      this.#clock.afterTurn(() => {
         this.#isPaused = false;
-        this.#pump();
+        this.#deliver();
       });
     }
   }
 
+  /** Lets the link test the life of its connections. */
+  #test(): void {
+    if (this.#choice === null) return;
+    this.#link.checkProgress(this.#clock.monotonicMillis(), 0);
+    this.#apply({ type: 'tested', isStalled: this.#link.isStalled });
+  }
+
   #tickLater(): void {
-    this.#timer = this.#deps.clock.after(tickMillis, () => {
+    this.#clock.runFor(2 * tickMillis);
+    this.#timer = afterEvents(this.#clock, tickMillis, () => {
       this.#tickLater();
+      const nowMillis = this.#clock.monotonicMillis();
+      this.#test();
+      this.#choice?.check(nowMillis);
+      if (this.isWorking && !this.#choice?.lacksMajority) this.#unreachableSinceMillis = null;
+      else this.#unreachableSinceMillis ??= nowMillis;
       this.#owner.tick();
-      const [current, next] = [this.#current, this.#next];
-      for (const line of [current, next?.line]) {
-        if (!line?.link.isOpen) continue;
-        line.silentTicks += Number(this.#mayMove);
-        line.send(this.#owner.ping());
-      }
-      if (next !== null && next.line.silentTicks > silentTicksMax) next.line.link.move('no answer');
-      if (current === null || current.silentTicks <= silentTicksMax) return;
-      if (next?.isReady || this.#left !== null) this.#endCurrent(false);
-      else this.#open();
+      const { current, next } = this.#state.stage;
+      for (const line of [current, next]) line?.send(this.#owner.ping());
     });
   }
 }

@@ -1,26 +1,19 @@
 /**
- * A program among the members of a cluster: its topics and tags, its broadcasts and calls, and its
- * events of members. A client that joins is one, and so is the program that embeds a server.
+ * A program among the members of a cluster: its methods, and its life from the join to the close. A
+ * client that joins is one, and so is the program that embeds a server. It joins the parts:
+ * lines.ts keeps it connected, sends.ts has what it sends, deliveries.ts what it gets, and
+ * observers.ts its events of members.
  *
- * Invariants: the handlers of one sender's messages begin at most once, and in order. No promise
- * settles in the turn of the event loop that made it, or a program that sends in an endless loop
- * would never read its connection.
+ * Invariant: no promise settles in the turn of the event loop that made it, or a program that sends
+ * in an endless loop would never read its connection.
  */
 
 import * as v from 'valibot';
 import { callback, optionsOf, take, text } from '../../base/arguments.ts';
 import type { Clock } from '../../base/clock.ts';
-import { label } from '../../base/encoding/schemas.ts';
-import {
-  type ErrorCode,
-  type ErrorInfo,
-  hasCode,
-  invalidInput,
-  QuorateError,
-} from '../../base/errors.ts';
-import { messageBytesMax, topicBytesMax } from '../../base/limits.ts';
+import { type ErrorCode, type ErrorInfo, hasCode, QuorateError } from '../../base/errors.ts';
 import { errorOf } from '../../proto/client/api.ts';
-import { type MemberChanges, ToldMembers } from '../../proto/client/member-events.ts';
+import type { MemberChanges } from '../../proto/client/member-events.ts';
 import { changedTags, type Tags } from '../../proto/client/tags.ts';
 import type { ProgramMessage } from '../../proto/generated/quorate/v1/quorate.ts';
 import { programName } from '../../transport/network/program-name.ts';
@@ -28,19 +21,17 @@ import { signal, takes } from '../arguments.ts';
 import type { LinkDeps } from '../connection/link.ts';
 import { isFinal } from '../connection/routing.ts';
 import type { ClientSettings } from '../options.ts';
-import { MemberEvents } from '../readers/member-watch.ts';
-import { AbortWatch } from '../support/abort.ts';
-import { encodeValue } from '../support/structured.ts';
+import type { MemberEvents } from '../readers/member-watch.ts';
 import type { Fleet, MemberCallOptions, MessageHandler } from '../types/fleet-shapes.ts';
 import type { WatchMembersOptions } from '../types/member-shapes.ts';
-import { type Failure, Handlers, type Refused } from './handlers.ts';
+import { Deliveries } from './deliveries.ts';
+import { type DepthOf, Handlers, type Refused } from './handlers.ts';
 import type { LineEvent, Step } from './line.ts';
 import { Lines, type LinesOwner } from './lines.ts';
-import { overloadMillis, Sends } from './sends.ts';
-
-/** The shortest time between two reports of one kind, milliseconds. A flood would otherwise
- * continue in the log. */
-const reportMillis = 10_000;
+import { encoded, topicOf } from './message-parts.ts';
+import { Observers } from './observers.ts';
+import { type Report, throttled } from './reports.ts';
+import { type OpenCall, overloadMillis, Sends } from './sends.ts';
 
 /** How long a program that closes waits for its handlers, and then for its last messages,
  * milliseconds. With the stop of a server, that must fit into an orchestrator's ten seconds. */
@@ -49,13 +40,6 @@ const drainMillis = 3000;
 /** The most topics in one step. */
 const topicsMax = 1000;
 
-/** The last ids of at least this many senders are kept. */
-const sendersMax = 50_000;
-
-/** The id of a server's broadcast or call counts as a copy only if it is this close below the last.
- * A server keeps its name when it restarts, and then begins with another id. */
-const idsWindow = 2 ** 24;
-
 /** The errors that are mistakes of the program, and so must not go unnoticed. */
 const callerCodes: readonly ErrorCode[] = ['BAD_REQUEST', 'TOO_LARGE'];
 
@@ -63,7 +47,6 @@ const callOptions = optionsOf<MemberCallOptions>()({
   timeoutMillis: v.optional(v.message(v.pipe(v.number(), v.gtValue(0)), 'a number above 0'), 5000),
   signal: v.optional(signal),
 });
-const topicLine = label(topicBytesMax);
 
 /** Who a program is. A `caller` has not joined, and a `server` has the name `label`. */
 export interface Identity {
@@ -77,8 +60,7 @@ export interface ProgramDeps extends LinkDeps {
   readonly token: () => string;
   /** The limit for messages that wait to be sent, and for those whose handlers run, bytes. */
   readonly bytesMax: number;
-  /** Gets an error that no caller may see. @param what what has happened, as a sentence */
-  readonly report: (what: string, error: QuorateError) => void;
+  readonly report: Report;
   /** With true, keeps the process alive. False undoes one such call. */
   readonly hold: (isHeld: boolean) => void;
 }
@@ -93,17 +75,10 @@ export class Program implements Fleet {
   readonly #lines: Lines;
   readonly #sends: Sends;
   readonly #handlers: Handlers;
-  readonly #watches = new Set<MemberEvents>();
-  readonly #gapListeners = new Set<() => void>();
-  /** The members, once a watch has asked for them. */
-  #members: ToldMembers | null = null;
+  readonly #deliveries: Deliveries;
+  readonly #observers: Observers;
+  readonly #report: Report;
   #tags: Tags;
-  /** The last id of each sender: of the recent senders, and of those before. */
-  #lastIds = [new Map<string, number>(), new Map<string, number>()] as const;
-  /** When each kind of error was last reported, monotonic milliseconds. */
-  readonly #reportedAt = new Map<string, number>();
-  /** The messages that have come while the program joins; null: it does not. */
-  #early: ProgramMessage[] | null = null;
   /** Why a server has refused a topic since the last flush, which the next one fails with. */
   #refusal: QuorateError | null = null;
   #closing: Promise<void> | null = null;
@@ -123,6 +98,15 @@ export class Program implements Fleet {
     this.#lines = new Lines(settings, deps, this.#owner(), !isServer);
     const firstId = 2 ** 32 * (1 + rng.below(2 ** 15)) + rng.uint32();
     this.#sends = new Sends(this.#lines, { ...deps, firstId, waitMillis: settings.timeoutMillis });
+    this.#report = throttled(clock, deps.report);
+    this.#observers = new Observers(this.#report);
+    this.#deliveries = new Deliveries({
+      self: this.name,
+      handlers: this.#handlers,
+      report: this.#report,
+      answer: (answer) => this.#sends.answer(answer),
+      gap: () => this.#lines.gap(),
+    });
   }
 
   /** Connects, unless that has begun. Any use of the program does so too. */
@@ -133,14 +117,10 @@ export class Program implements Fleet {
   /** Connects, and from then on keeps the process alive. Resolves when the servers know of it.
    * Others see it sooner, so their calls wait one turn longer, in which it can set its handlers. */
   async join(signal?: AbortSignal): Promise<void> {
-    const early: ProgramMessage[] = [];
-    this.#early = early;
+    const release = this.#deliveries.hold();
     this.#deps.hold(true);
     await this.ready(signal);
-    this.#clock.afterTurn(() => {
-      this.#early = null;
-      for (const message of early) this.#handle(message);
-    });
+    this.#clock.afterTurn(release);
   }
 
   /** Like `flush`, but a server that is late is no error. It gets the topics later, and the program
@@ -161,19 +141,18 @@ export class Program implements Fleet {
     return this.#lines.isStarted;
   }
 
+  /** For how long the members of a majority could not reach this program, milliseconds. */
+  get unreachableMillis(): number {
+    return this.#lines.unreachableMillis;
+  }
+
   /** @param until ends the watch without an error */
   watchMembers(options?: WatchMembersOptions, until?: AbortSignal): MemberEvents {
     const { signal } = takes.watchMembers.options(options);
-    const ending = until && new AbortWatch(until, () => watch.close());
-    const watch: MemberEvents = new MemberEvents(signal, () => {
-      ending?.stop();
-      this.#watches.delete(watch);
-    });
-    this.#watches.add(watch);
+    const isFirst = !this.#observers.needsMembers;
+    const watch = this.#observers.watch(signal, until);
     if (this.#isEnded) watch.close();
-    else if (this.#members !== null) watch.update(this.#members.whole);
-    else this.#tell({ $case: 'watch', value: {} });
-    this.#members ??= new ToldMembers();
+    else if (isFirst) this.#tell({ $case: 'watch', value: {} });
     return watch;
   }
 
@@ -185,10 +164,15 @@ export class Program implements Fleet {
   }
 
   /** @param refused gets the error if a server gives this program no messages of the topic */
-  handle<Data>(given: string, handler: MessageHandler<Data>, refused?: Refused): () => void {
+  handle<Data>(
+    given: string,
+    handler: MessageHandler<Data>,
+    refused?: Refused,
+    depthOf?: DepthOf,
+  ): () => void {
     const topic = topicOf(given);
     const checked = take(callback<MessageHandler<never>>(), handler, 'handler');
-    const remove = this.#handlers.add(topic, checked, refused);
+    const remove = this.#handlers.add(topic, checked, { refused, depthOf });
     const tell = (isHandled: boolean) =>
       this.#tell({ $case: 'topics', value: { topics: [topic], isHandled } });
     tell(true);
@@ -196,10 +180,7 @@ export class Program implements Fleet {
   }
 
   onGap(listener: () => void): () => void {
-    const checked = take(callback<() => void>(), listener, 'listener');
-    const own = (): void => checked();
-    this.#gapListeners.add(own);
-    return () => void this.#gapListeners.delete(own);
+    return this.#observers.onGap(take(callback<() => void>(), listener, 'listener'));
   }
 
   broadcast(topic: string, data?: unknown): Promise<void> {
@@ -233,6 +214,20 @@ export class Program implements Fleet {
     return promise;
   }
 
+  /** Like `call`, for a caller that keeps its own time.
+   * @param left called when the call has left this program, and so may have an effect */
+  request<Reply>(name: string, topic: string, data: unknown, left: () => void): OpenCall<Reply> {
+    const { promise, resolve, reject } = Promise.withResolvers<Reply>();
+    try {
+      const message = this.#message('call', name, topic, data);
+      const id = this.#sends.begin(message, { resolve, reject, left });
+      return { answer: promise, cancel: () => this.#sends.cancel(id) };
+    } catch (error) {
+      this.#later(error, reject);
+      return { answer: promise, cancel: () => {} };
+    }
+  }
+
   flush(signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
@@ -249,6 +244,7 @@ export class Program implements Fleet {
 
   /** Refuses new calls, waits for the handlers, sends what is queued, and leaves. */
   close(): Promise<void> {
+    this.#deliveries.refuseCalls();
     this.#closing ??= this.#drain();
     return this.#closing;
   }
@@ -257,9 +253,10 @@ export class Program implements Fleet {
   end(why: string): void {
     this.#isEnded = true;
     this.#closing ??= Promise.resolve();
-    this.#lines.stop();
+    this.#deliveries.refuseCalls();
     this.#sends.end(why);
-    for (const watch of this.#watches) watch.close();
+    this.#observers.end();
+    this.#lines.stop();
   }
 
   /** Waits a limited time for the handlers that run now. */
@@ -309,70 +306,31 @@ export class Program implements Fleet {
     for (const all = [...this.#handlers.topics]; all.length > 0;) {
       yield { $case: 'topics', value: { topics: all.splice(-topicsMax), isHandled: true } };
     }
-    if (this.#members !== null) yield { $case: 'watch', value: {} };
+    if (this.#observers.needsMembers) yield { $case: 'watch', value: {} };
   }
 
-  #received(event: LineEvent): boolean {
-    if (event.$case === 'message') this.#handle(event.value);
-    else if (event.$case === 'done') this.#sends.done(event.value);
-    else if (event.$case === 'broke')
-      this.#sends.disconnect(event.value, 'it failed, or lost its server');
-    else if (event.$case === 'refused') {
-      const { topic, error } = event.value;
-      const report: Refused = (refusal) => {
-        this.#refusal = refusal;
-        this.#report('a handler gets no messages', refusal);
-      };
-      if (error !== null)
-        (this.#handlers.refusedOf(topic) ?? report)(QuorateError.from(errorOf(error)));
-    } else if (event.$case === 'members') {
-      for (const one of [this.#members, ...this.#watches])
-        one?.update(event.value as MemberChanges);
-    } else if (event.$case === 'gap' && this.#handlers.hasTopics) {
-      for (const watch of this.#watches) watch.missed(this.name);
-      for (const listener of [...this.#gapListeners]) this.#guard(listener);
+  #received({ $case, value }: LineEvent): boolean {
+    if ($case === 'message') {
+      if (value.kind === 'reply' || value.kind === 'failure') this.#sends.answered(value);
+      else this.#deliveries.received(value);
+    } else if ($case === 'done') this.#sends.done(value);
+    else if ($case === 'broke') this.#sends.disconnect(value, 'it failed, or lost its server');
+    else if ($case === 'members') this.#observers.membersChanged(value as MemberChanges);
+    else if ($case === 'refused' && value.error !== null) {
+      this.#topicRefused(value.topic, QuorateError.from(errorOf(value.error)));
+    } else if ($case === 'gap' && this.#handlers.hasTopics) {
+      this.#observers.missed(this.name);
       // The loops over members get their event before the next handler begins.
       return false;
     }
     return true;
   }
 
-  #handle(message: ProgramMessage): void {
-    const { kind, id, name, topic } = message;
-    if (kind === 'reply' || kind === 'failure') return this.#sends.answered(message);
-    if (this.#early !== null) return void this.#early.push(message);
-    if (!this.#isNew(name, id)) return;
-    if (kind === 'broadcast') {
-      const failed = ({ code, message }: Failure): void => {
-        // A program without a handler has just lost its interest in the topic.
-        if (code === 'NOT_FOUND') return;
-        this.#report('a broadcast was not handled', new QuorateError(code, message));
-        if (code === 'OVERLOADED') this.#lines.gap();
-      };
-      return this.#handlers.run(message, { returned: () => {}, failed });
-    }
-    const answer = (kind: string, data: Uint8Array) =>
-      this.#sends.answer({ kind, id, name, topic, data });
-    const failed = (failure: Failure): void => answer('failure', encodeValue(failure, 'an error'));
-    const returned = (value: unknown): void => {
-      try {
-        answer('reply', encoded(value, 'its result'));
-      } catch (error) {
-        failed(this.#handlers.failureOf(topic, error));
-      }
-    };
-    if (this.#closing === null)
-      this.#handlers.run(message, { returned, failed, awaitsAnswer: true });
-    else failed({ code: 'STOPPING', message: `${this.name} is stopping: no handler ran` });
-  }
-
-  /** Whether a message is neither a copy nor overtaken. */
-  #isNew(sender: string, id: number): boolean {
-    const [recent, older] = this.#lastIds;
-    const last = recent.get(sender) ?? older.get(sender) ?? 0;
-    if (id > 0 && id <= last && last - id < idsWindow) return false;
-    if (recent.set(sender, id).size > sendersMax) this.#lastIds = [new Map(), recent];
-    return true;
+  #topicRefused(topic: string, error: QuorateError): void {
+    const refused = this.#handlers.refusedOf(topic);
+    if (refused !== undefined) return refused(error);
+    this.#refusal = error;
+    this.#report('a handler gets no messages', error);
   }
 
   /** Encodes a message, unless it would be refused: a program that floods would otherwise fill
@@ -413,34 +371,4 @@ export class Program implements Fleet {
     if (delayMillis > 0) this.#clock.after(delayMillis, then);
     else this.#clock.afterTurn(then);
   }
-
-  #guard(listener: () => void): void {
-    try {
-      listener();
-    } catch (error) {
-      this.#report(
-        'a listener of onGap has thrown',
-        new QuorateError('HANDLER_FAILED', `${error}`),
-      );
-    }
-  }
-
-  #report(what: string, error: QuorateError): void {
-    const [kind, now] = [`${what} ${error.code}`, this.#clock.monotonicMillis()];
-    if (now - (this.#reportedAt.get(kind) ?? -reportMillis) < reportMillis) return;
-    this.#reportedAt.set(kind, now);
-    this.#clock.afterTurn(() => this.#deps.report(what, error));
-  }
-}
-
-function topicOf(topic: unknown): string {
-  if (typeof topic === 'string' && v.is(topicLine, topic)) return topic;
-  throw invalidInput(`topic must be one line of text, of 1 to ${topicBytesMax} bytes`);
-}
-
-function encoded(value: unknown, name: string): Uint8Array {
-  const bytes = encodeValue(value, name);
-  if (bytes.length <= messageBytesMax) return bytes;
-  const size = `it has ${bytes.length} bytes, and may have ${messageBytesMax}`;
-  throw new QuorateError('TOO_LARGE', `${name} cannot be sent: ${size}`);
 }

@@ -26,6 +26,15 @@ export interface Waiter {
   reject(error: unknown): void;
   readonly timeoutMillis?: number;
   readonly signal?: AbortSignal | undefined;
+  /** Called when the message is handed to a line. */
+  left?(): void;
+}
+
+/** A call whose answer is awaited until it is cancelled. */
+export interface OpenCall<Answer> {
+  readonly answer: Promise<Answer>;
+  /** Rejects `answer`. A call that has not left is never sent. */
+  readonly cancel: () => void;
 }
 
 interface Send {
@@ -52,6 +61,8 @@ export interface SendsDeps {
 }
 
 const nothing = new Uint8Array();
+
+const cancelled = new QuorateError('TIMEOUT', 'the call was given up');
 
 export class Sends {
   readonly #lines: Lines;
@@ -83,8 +94,9 @@ export class Sends {
     throw new QuorateError('OVERLOADED', `${why}: nothing was sent`, details);
   }
 
-  /** Begins a broadcast, a call or a flush. @throws the reason of a signal that is aborted */
-  begin(message: v1.ProgramMessage | null, waiter: Waiter): void {
+  /** Begins a broadcast, a call or a flush.
+   * @returns its id. @throws the reason of a signal that is aborted */
+  begin(message: v1.ProgramMessage | null, waiter: Waiter): number {
     const { timeoutMillis, signal } = waiter;
     if (signal?.aborted) throw abortReason(signal);
     const send = this.#add(++this.#lastId, message, waiter);
@@ -98,6 +110,12 @@ export class Sends {
       });
     }
     this.pump();
+    return send.id;
+  }
+
+  cancel(id: number): void {
+    const send = this.#open.get(id);
+    if (send !== undefined) this.#fail(send, cancelled);
   }
 
   /** Sends an answer, unless far too much waits. Its caller then gets a timeout. */
@@ -109,7 +127,7 @@ export class Sends {
 
   /** Sends what waits, as far as a line takes it. */
   pump(): void {
-    for (let line = this.#lines.sending; line !== null; line = this.#lines.sending) {
+    while (this.#lines.isWritable) {
       const send = this.#queue.shift();
       if (send === undefined) {
         const then = this.#whenSent;
@@ -119,13 +137,13 @@ export class Sends {
       const { id, message, waiter } = send;
       if (waiter !== null && !this.#open.has(id)) continue;
       send.isSent = true;
-      line.send(
+      this.#lines.send(
         message ? { $case: 'message', value: { ...message, id } } : { $case: 'flush', value: id },
       );
       send.message &&= { ...send.message, data: nothing };
       // A broadcast counts until it has left the server, which slows a flood down.
-      if (message?.kind === 'broadcast') line.hasBroadcast = true;
-      else this.#release(send);
+      if (message?.kind !== 'broadcast') this.#release(send);
+      waiter?.left?.();
     }
   }
 
@@ -168,10 +186,10 @@ export class Sends {
     }
   }
 
-  /** Ends what has waited too long for a server. Called regularly. */
+  /** Ends what has waited too long for a server. Called regularly. A slow line is no reason. */
   expire(): void {
     const { clock, waitMillis } = this.#deps;
-    if (this.#lines.sending !== null) return;
+    if (this.#lines.isWorking) return;
     this.#dropUnsent(this.#unsent, clock.monotonicMillis() - waitMillis);
   }
 
@@ -179,7 +197,7 @@ export class Sends {
    * @returns whether anybody has got the error */
   refuse(error: QuorateError): boolean {
     const { size } = this;
-    if (this.#lines.sending === null) this.#dropUnsent(() => error);
+    if (!this.#lines.isWritable) this.#dropUnsent(() => error);
     return this.size < size;
   }
 

@@ -21,12 +21,13 @@ import type { ProgramEntry } from '../../transport/messages/program-notices.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import { listedMillis } from './directory.ts';
 import type { Exchange } from './exchange.ts';
+import { type Pool, type Pools, zeros } from './pools.ts';
 
 /** How long a program whose connection has ended has to show up again before it fails,
  * milliseconds: a few handshakes. */
 const returnMillis = 1000;
 
-/** A program fails after this many seconds of silence. It speaks each second. */
+/** A program fails after this many seconds without a byte. It speaks each second. */
 const silentSecondsMax = 5;
 
 const gap: ProgramEvent = { $case: 'gap', value: {} };
@@ -37,11 +38,6 @@ const leftOut: ErrorInfo = {
   message: 'a server that has failed was left out',
 };
 
-/** The limits of memory: for broadcasts that wait for a program (`in`), for other messages that do
- * (`direct`), for its broadcasts and calls that have not left (`out`), and for its answers. In one
- * pool, a flood of one kind would stop the other. */
-export type Pool = 'in' | 'direct' | 'out' | 'answers';
-
 /** The least time between two changes of a program's tags that all servers hear, milliseconds. */
 const tagsMillis = 100;
 
@@ -49,15 +45,17 @@ const tagsMillis = 100;
 export interface AttachmentHub {
   readonly clock: Clock;
   readonly exchange: Exchange;
-  route(from: Attachment, message: Message, to: string): void;
-  subscribe(attachment: Attachment, topic: string, isHandled: boolean): void;
+  readonly pools: Pools;
+  /** routes.ts explains these methods. */
+  readonly routes: {
+    send(from: Attachment, message: Message, to: string): void;
+    subscribe(attachment: Attachment, topic: string, isHandled: boolean): void;
+  };
   publish(attachment: Attachment): void;
   forget(attachment: Attachment): void;
-  forgetCalls(attachment: Attachment): void;
+  finished(attachment: Attachment): void;
   broke(name: string, lost: JoinRequest_Broke): void;
   reported(attachment: Attachment, report: ProgramReport): void;
-  count(attachment: Attachment, pool: Pool, bytes: number): void;
-  hasRoom(attachment: Attachment, pool: Pool): boolean;
   resume(): void;
 }
 
@@ -66,7 +64,7 @@ export class Attachment implements AttachedProgram {
   /** The members that this program has called since they last failed. */
   readonly callees = new Set<string>();
   /** What this program uses of each pool. */
-  readonly bytes: Record<Pool, number> = { in: 0, direct: 0, out: 0, answers: 0 };
+  readonly bytes = zeros();
   report: ProgramReport | null = null;
   entry: ProgramEntry;
   readonly link: ProgramLink;
@@ -82,6 +80,8 @@ export class Attachment implements AttachedProgram {
   #hasBroken = false;
   #isEnding = false;
   #silentSeconds = 0;
+  /** The link's count of bytes at the last tick. */
+  #receivedBytes = 0;
   #state: 'open' | 'ended' | 'closed' = 'open';
   #timer: Timer | null = null;
 
@@ -106,7 +106,7 @@ export class Attachment implements AttachedProgram {
   setTopic(topic: string, isHandled: boolean): void {
     if (this.topics.has(topic) === isHandled || (isHandled && !this.isOpen)) return;
     this.topics[isHandled ? 'add' : 'delete'](topic);
-    this.#hub.subscribe(this, topic, isHandled);
+    this.#hub.routes.subscribe(this, topic, isHandled);
   }
 
   setTags(tags: Tags): void {
@@ -128,7 +128,7 @@ export class Attachment implements AttachedProgram {
   send(message: Omit<Message, 'sender' | 'user' | 'to'>, to: string): void {
     const { kind, id, topic, data } = message;
     const { name: sender, user } = this.entry;
-    this.#hub.route(this, { user, sender, kind, id, topic, data }, to);
+    this.#hub.routes.send(this, { user, sender, kind, id, topic, data }, to);
   }
 
   /** Flushes share barriers, so that many of them cost the other servers little. */
@@ -162,7 +162,7 @@ export class Attachment implements AttachedProgram {
   drained(): void {
     while (this.#queue.length > 0 && !this.link.isFull()) {
       const [event, pool, bytes] = this.#queue.shift() as [ProgramEvent, Pool, number];
-      this.#hub.count(this, pool, -bytes);
+      this.#hub.pools.count(this.bytes, pool, -bytes);
       this.link.send(event);
     }
     this.#hub.resume();
@@ -171,7 +171,8 @@ export class Attachment implements AttachedProgram {
   closed(): void {
     const wasOpen = this.isOpen;
     this.#finish('closed');
-    for (const [, pool, bytes] of this.#queue.drain()) this.#hub.count(this, pool, -bytes);
+    for (const [, pool, bytes] of this.#queue.drain())
+      this.#hub.pools.count(this.bytes, pool, -bytes);
     this.#hub.resume();
     if (!wasOpen) return;
     this.#timer = this.#hub.clock.after(returnMillis, () => {
@@ -187,7 +188,7 @@ export class Attachment implements AttachedProgram {
     const isBroadcast = message.kind === 'broadcast';
     if (isBroadcast && this.#unaware?.servers.has(from)) this.gap();
     const pool = isBroadcast ? 'in' : 'direct';
-    if (this.#hub.hasRoom(this, pool)) {
+    if (this.#hub.pools.hasRoom(this.bytes, pool)) {
       const { kind, id, sender: name, user = null, topic, data } = message;
       this.#push(
         { $case: 'message', value: { kind, id, name, user, topic, data } },
@@ -219,6 +220,10 @@ export class Attachment implements AttachedProgram {
 
   /** Called each second. Counting these calls leaves out the time in which this server stood. */
   tick(): void {
+    // On a slow network, the program's pings wait behind its large messages.
+    const receivedBytes = this.link.receivedBytes();
+    if (receivedBytes > this.#receivedBytes) this.heard();
+    this.#receivedBytes = receivedBytes;
     const seconds = ++this.#silentSeconds;
     if (!this.isOpen || seconds <= silentSecondsMax) return;
     if (this.entry.health === 'alive') this.#change({ health: 'dead' });
@@ -252,13 +257,13 @@ export class Attachment implements AttachedProgram {
     if (!this.isOpen) return;
     if (this.#queue.length === 0 && !this.link.isFull()) return this.link.send(event);
     this.#queue.push([event, pool, bytes]);
-    this.#hub.count(this, pool, bytes);
+    this.#hub.pools.count(this.bytes, pool, bytes);
   }
 
   #finish(state: 'ended' | 'closed'): void {
     this.#state = state;
     for (const topic of this.topics) this.setTopic(topic, false);
-    this.#hub.forgetCalls(this);
+    this.#hub.finished(this);
   }
 
   #forgetAfter(millis: number): void {

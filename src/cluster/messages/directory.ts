@@ -2,7 +2,8 @@
  * Which programs run at which servers, as this server was told. A program that moves is listed at
  * two servers for a moment, and one that has lost its server stays listed there for a while.
  *
- * Invariant: a program is shown as its newest connection has it.
+ * Invariant: a program is shown as its newest connection has it, unless that has failed while an
+ * older one works. A move may break off, and the program then stays where it was.
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
@@ -154,10 +155,13 @@ export class Directory {
 
   #newest(name: string): readonly [PeerId, ProgramEntry] | undefined {
     let newest: readonly [PeerId, ProgramEntry] | undefined;
+    let working = newest;
     for (const home of this.#homes.get(name) ?? []) {
-      if (home[1].epoch > (newest?.[1].epoch ?? -1)) newest = home;
+      const { epoch, health } = home[1];
+      if (epoch > (newest?.[1].epoch ?? -1)) newest = home;
+      if (health === 'alive' && epoch > (working?.[1].epoch ?? -1)) working = home;
     }
-    return newest;
+    return newest?.[1].health === 'dead' ? (working ?? newest) : newest;
   }
 
   /** A program that has joined, as readers see it. One that is forgotten has left. */

@@ -1,18 +1,18 @@
 /**
- * The programs that are connected to this server: routes their messages to the servers of the
- * receivers, and hands on those that arrive. A program that moves has two connections for a moment,
- * gets its messages on both, and drops the copies itself (client/fleet).
+ * The programs that are connected to this server: takes them, lists them at all servers, and waits
+ * for their moves before a stop. routes.ts carries their messages, and pools.ts limits the memory
+ * of those. A program that moves has two connections for a moment, gets its messages on both, and
+ * drops the copies itself (client/fleet).
  *
- * Invariants: a message bears the name of the connection on which it came. Each program may use as
- * much of a limit as it leaves free, so no program takes another's room. Source: docs/adr/0002.
+ * Invariant: a program has at most one attachment here, that of its newest connection. Source:
+ * docs/adr/0002.
  */
 
 import { stoppable, type Timer } from '../../base/clock.ts';
-import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
+import type { ErrorInfo } from '../../base/errors.ts';
 import { openCallsMax } from '../../base/limits.ts';
 import { Meters } from '../../base/metrics/meters.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
-import { oneLine } from '../../base/text/one-line.ts';
 import type { JoinRequest_Broke } from '../../proto/generated/quorate/v1/quorate.ts';
 import type {
   MemberFeed,
@@ -21,37 +21,29 @@ import type {
   ProgramReport,
   ProgramsApi,
 } from '../../replica/programs.ts';
-import { bytesOf, type Message } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
-import { Attachment, type AttachmentHub, type Pool, pairsOf } from './attachment.ts';
+import { Attachment, type AttachmentHub, pairsOf } from './attachment.ts';
 import { Directory } from './directory.ts';
-import { barrierIdEnd, Exchange } from './exchange.ts';
+import { Exchange } from './exchange.ts';
 import { Messenger, type MessengerDeps } from './messenger.ts';
-import type { Miss } from './outbox.ts';
+import { Pools } from './pools.ts';
+import { Routes } from './routes.ts';
 
 /** How long a server that stops waits for its programs to move, milliseconds: a handshake and two
  * barriers, for many programs at once. */
 const moveMillisMax = 2000;
 
-const overloaded: ErrorInfo = {
-  code: 'OVERLOADED',
-  message: 'this program sends faster than the members receive: nothing was sent',
-};
-
 export class Hub implements ProgramsApi, AttachmentHub {
   readonly clock: ReturnType<typeof stoppable>;
   readonly messenger: Messenger;
   readonly exchange: Exchange;
+  readonly pools: Pools;
+  readonly routes: Routes;
   readonly #deps: MessengerDeps;
   readonly #directory: Directory;
-  readonly #bytesMax: number;
   readonly #counts: Meters['messages'];
   readonly #attached = new Map<string, Attachment>();
-  /** The programs of this server that handle each topic, and those that have called each member. */
-  readonly #handlers = new Map<string, Set<Attachment>>();
-  readonly #callers = new Map<string, Set<Attachment>>();
-  readonly #bytes: Record<Pool, number> = { in: 0, direct: 0, out: 0, answers: 0 };
-  readonly #overflows = { in: 0, direct: 0, out: 0, answers: 0, handlers: 0 };
+  #handlerOverflows = 0;
   #timer: Timer | null = null;
   /** Called when a program has gone; set once this server begins to stop. */
   #moved: (() => void) | null = null;
@@ -63,15 +55,15 @@ export class Hub implements ProgramsApi, AttachmentHub {
     const clock = stoppable(deps.clock);
     this.clock = clock;
     this.#deps = deps;
-    this.#bytesMax = bytesMax;
     this.#counts = (deps.meters ?? new Meters(clock)).messages;
+    this.pools = new Pools(bytesMax, this.#counts);
     const directory = new Directory(clock, roster);
     this.#directory = directory;
     this.messenger = new Messenger(
       bytesMax,
       { ...deps, clock },
       {
-        deliver: (from, message) => this.#received(from, message),
+        deliver: (from, message) => this.routes.received(from, message),
         lost: (from, isNewStream) => this.exchange.lost(from, isNewStream),
         isHeld: () => this.#waitsForOwn,
       },
@@ -79,10 +71,20 @@ export class Hub implements ProgramsApi, AttachmentHub {
     this.exchange = new Exchange({
       ...{ clock, rng, roster, directory, self: transport.self, messenger: this.messenger },
       gap: () => this.#gap(),
-      broke: (name) => this.#calleeBroke(name),
+      broke: (name) => this.routes.calleeBroke(name),
       answered: (server, id) => {
         for (const one of this.#attached.values()) one.answered(server, id);
       },
+    });
+    this.routes = new Routes({
+      roster,
+      directory,
+      exchange: this.exchange,
+      messenger: this.messenger,
+      pools: this.pools,
+      counts: this.#counts,
+      attached: this.#attached,
+      ownName: () => deps.peers.self.name,
     });
     directory.onChanged = (name) => this.#memberChanged(name);
     roster.onChanged(() => {
@@ -147,9 +149,10 @@ export class Hub implements ProgramsApi, AttachmentHub {
   usages(): readonly Usage[] {
     const most = (field: keyof ProgramReport): number =>
       this.#attached.values().reduce((max, { report }) => Math.max(max, report?.[field] ?? 0), 0);
-    const [bytes, overflows, { inbox }] = [this.#bytes, this.#overflows, this.messenger];
+    const { bytes, overflows, bytesMax } = this.pools;
+    const { inbox } = this.messenger;
     const usage = (name: string, used: number, overflows: number) =>
-      ({ name, unit: 'bytes', used, limit: this.#bytesMax, overflows }) as const;
+      ({ name, unit: 'bytes', used, limit: bytesMax, overflows }) as const;
     return [
       usage('messages-out', Math.max(bytes.out, bytes.answers), overflows.out + overflows.answers),
       usage(
@@ -157,7 +160,7 @@ export class Hub implements ProgramsApi, AttachmentHub {
         Math.max(bytes.in, bytes.direct, inbox.bytes),
         overflows.in + overflows.direct + inbox.overflows,
       ),
-      usage('message-handlers', most('handlerBytes'), overflows.handlers),
+      usage('message-handlers', most('handlerBytes'), this.#handlerOverflows),
       { ...usage('member-calls', most('openCalls'), 0), unit: 'items', limit: openCallsMax },
     ];
   }
@@ -168,43 +171,6 @@ export class Hub implements ProgramsApi, AttachmentHub {
   }
 
   // ---- for attachments ----
-
-  /** Sends a program's message on. Broadcasts and failed calls are confirmed to the program. */
-  route(from: Attachment, message: Message, to: string): void {
-    const { kind, id } = message;
-    const isAnswer = kind === 'reply' || kind === 'failure';
-    const way = this.#wayOf(from, message, to);
-    if (!way.ok) return isAnswer ? undefined : from.done(id, way.error);
-    const { peers, isForProgram } = way.value;
-    const bytes = bytesOf(message);
-    const pool = isAnswer ? 'answers' : 'out';
-    const done = (misses: readonly Miss[]): void => {
-      this.count(from, pool, -bytes);
-      if (kind === 'broadcast') from.done(id, this.#stallError(misses));
-      else if (kind === 'call' && misses.length === peers.length) {
-        const code = misses.some(({ reason }) => reason === 'stalled')
-          ? 'OVERLOADED'
-          : 'UNREACHABLE';
-        from.done(id, { code, message: `no messages get through to ${to}` });
-      }
-    };
-    if (kind === 'call') {
-      from.callees.add(to);
-      this.#callers.getOrInsertComputed(to, () => new Set()).add(from);
-    }
-    this.#counts.sent += 1;
-    this.count(from, pool, bytes);
-    this.exchange.activate();
-    this.exchange.flush();
-    this.messenger.send(peers, { message: isForProgram ? { ...message, to } : message, done });
-  }
-
-  /** Notes that a program begins or ceases to handle a topic. */
-  subscribe(attachment: Attachment, topic: string, isHandled: boolean): void {
-    if (isHandled) this.#handlers.getOrInsertComputed(topic, () => new Set()).add(attachment);
-    else remove(this.#handlers, topic, attachment);
-    this.exchange.count(topic, isHandled ? 1 : -1);
-  }
 
   /** Tells all servers a program's entry. */
   publish({ entry: given }: Attachment): void {
@@ -227,9 +193,8 @@ export class Hub implements ProgramsApi, AttachmentHub {
   }
 
   /** Called when a program gets no more messages here. */
-  forgetCalls(attachment: Attachment): void {
-    for (const name of attachment.callees) remove(this.#callers, name, attachment);
-    attachment.callees.clear();
+  finished(attachment: Attachment): void {
+    this.routes.forgetCalls(attachment);
     if (this.#moved !== null) this.clock.afterTurn(() => this.#moved?.());
   }
 
@@ -237,28 +202,14 @@ export class Hub implements ProgramsApi, AttachmentHub {
   broke(name: string, { calls, broadcasts }: JoinRequest_Broke): void {
     this.exchange.announce({ type: 'broke', name, calls, broadcasts });
     if (broadcasts) this.#gap();
-    if (calls) this.#calleeBroke(name);
+    if (calls) this.routes.calleeBroke(name);
   }
 
   reported(attachment: Attachment, report: ProgramReport): void {
     attachment.report = report;
     this.#counts.handlerErrors += report.errors;
     this.#counts.dropped += report.dropped;
-    this.#overflows.handlers += report.dropped;
-  }
-
-  /** Counts memory that a program takes from a pool, or gives back. */
-  count(attachment: Attachment, pool: Pool, bytes: number): void {
-    attachment.bytes[pool] += bytes;
-    this.#bytes[pool] += bytes;
-  }
-
-  /** Whether a program may queue one more message. */
-  hasRoom({ bytes }: Attachment, pool: Pool): boolean {
-    if (bytes[pool] === 0 || bytes[pool] < this.#bytesMax - this.#bytes[pool]) return true;
-    this.#overflows[pool] += 1;
-    if (pool !== 'out') this.#counts.dropped += 1;
-    return false;
+    this.#handlerOverflows += report.dropped;
   }
 
   /** Called when the server's own program may have room again. */
@@ -275,64 +226,9 @@ export class Hub implements ProgramsApi, AttachmentHub {
   /** Whether senders must slow down for the program that embeds this server. Other programs are
    * not waited for, because they would hold up each other. */
   get #waitsForOwn(): boolean {
-    const own = this.#bytes.in + this.#bytes.direct > 0 ? this.#own : undefined;
-    return own?.entry.health === 'alive' && own.bytes.in + own.bytes.direct > this.#bytesMax / 8;
-  }
-
-  /** The servers to which a message goes, or why it cannot be sent. */
-  #wayOf(from: Attachment, { kind, id, topic }: Message, to: string) {
-    const { members } = this.#deps.roster;
-    const isAnswer = kind === 'reply' || kind === 'failure';
-    const through = (peers: readonly PeerId[], isForProgram = false) =>
-      ({ ok: true, value: { peers, isForProgram } }) as const;
-    if (!members.ok) return members;
-    if (id < barrierIdEnd && !isAnswer)
-      return refusal('BAD_REQUEST', `ids begin at ${barrierIdEnd}`);
-    if (!this.hasRoom(from, isAnswer ? 'answers' : 'out'))
-      return { ok: false, error: overloaded } as const;
-    if (kind === 'broadcast') return through(this.exchange.interestedIn(topic));
-    const member = this.#directory.find(to);
-    if (member === undefined)
-      return refusal('NOT_FOUND', `there is no member "${oneLine(to, 64)}"`);
-    if (member.health !== 'alive' && !isAnswer) {
-      return refusal('UNREACHABLE', `${to} has stopped, or does not answer`);
-    }
-    if (member.kind === 'server') return through([member.peerId]);
-    const homes = this.#directory.homesOf(to);
-    return through(
-      this.exchange.running.filter((peer) => homes.has(peer)),
-      true,
-    );
-  }
-
-  #stallError(misses: readonly Miss[]): ErrorInfo | null {
-    const stalled = misses.flatMap(({ peer, reason }) => (reason === 'stalled' ? peer : []));
-    if (stalled.length === 0) return null;
-    const late = this.#directory.servers.filter(({ peerId }) => stalled.includes(peerId));
-    const names = late.map(({ name }) => name).join(', ');
-    return { code: 'TIMEOUT', message: `sent to all but ${names}: no messages get through` };
-  }
-
-  #received(from: PeerId, message: Message): void {
-    if (this.exchange.received(from, message)) return;
-    const { kind, id, topic, to, sender } = message;
-    this.#counts.received += 1;
-    if (kind === 'broadcast') {
-      for (const one of this.#handlers.get(topic) ?? []) {
-        if (one.link.mayHandle(topic)) one.deliver(from, message);
-      }
-      return;
-    }
-    const receiver = to === undefined ? this.#own : this.#attached.get(to);
-    const isDenied = kind === 'call' && receiver?.isOpen && !receiver.link.mayHandle(topic);
-    if (receiver?.isOpen && !isDenied) return receiver.deliver(from, message);
-    // A program that is not here may have got the call at another server, so nothing is said.
-    if (kind !== 'call' || (to !== undefined && !isDenied)) return;
-    const caller = this.#directory.find(sender)?.kind === 'program' ? sender : undefined;
-    const name = to ?? this.#deps.peers.self.name;
-    const data = new Uint8Array();
-    const failure = { sender: name, kind: 'failure', id, topic: '', data, to: caller } as const;
-    this.messenger.send([from], { message: failure });
+    const { bytes, bytesMax } = this.pools;
+    const own = bytes.in + bytes.direct > 0 ? this.#own : undefined;
+    return own?.entry.health === 'alive' && own.bytes.in + own.bytes.direct > bytesMax / 8;
   }
 
   #reopen(): void {
@@ -344,18 +240,10 @@ export class Hub implements ProgramsApi, AttachmentHub {
     for (const one of this.#attached.values()) one.gap();
   }
 
-  #calleeBroke(name: string): void {
-    for (const caller of this.#callers.get(name) ?? []) {
-      caller.callees.delete(name);
-      caller.calleeBroke(name);
-    }
-    this.#callers.delete(name);
-  }
-
   #memberChanged(name: string): void {
     const member = this.#directory.find(name);
     // A program that leaves has answered all calls, and its answers may still be on their way.
-    if (member === undefined || member.health === 'dead') this.#calleeBroke(name);
+    if (member === undefined || member.health === 'dead') this.routes.calleeBroke(name);
     const here = this.#attached.get(name);
     const isElsewhere = member !== undefined && member.peerId !== this.#deps.transport.self;
     if (here?.isOpen === false && isElsewhere && member.kind === 'program') this.forget(here);
@@ -368,13 +256,4 @@ export class Hub implements ProgramsApi, AttachmentHub {
       if (this.#attached.size > 0) this.#tickLater();
     });
   }
-}
-
-function refusal(code: ErrorCode, message: string) {
-  return { ok: false, error: { code, message } } as const;
-}
-
-function remove<Item>(sets: Map<string, Set<Item>>, key: string, item: Item): void {
-  const set = sets.get(key);
-  if (set?.delete(item) && set.size === 0) sets.delete(key);
 }

@@ -44,6 +44,8 @@ export class Talker {
   /** The tag of each member that runs, by the events. */
   readonly members = new Map<string, string | undefined>();
   openFlushes = 0;
+  /** The time limit of its calls, milliseconds. */
+  timeoutMillis = 5000;
   tag = '0';
   joinedStep = Number.POSITIVE_INFINITY;
   readonly #world: World;
@@ -76,10 +78,14 @@ export class Talker {
     this.run(() => {
       if (this.state !== 'runs') return;
       const client = this.client as Client;
+      const { timeoutMillis } = this;
       const sent = { number: this.sent.length, to, step: ++steps, outcome: 'open' };
       const data = [sent.number, new Uint8Array(bytes)];
       this.sent.push(sent);
-      (topics.includes(to) ? client.broadcast(to, data) : client.call(to, 'call', data)).then(
+      (topics.includes(to)
+        ? client.broadcast(to, data)
+        : client.call(to, 'call', data, { timeoutMillis })
+      ).then(
         () => Object.assign(sent, { outcome: 'done' }),
         ({ code }: QuorateError) => Object.assign(sent, { outcome: code }),
       );

@@ -59,7 +59,13 @@ class Program {
     const send = (event: ProgramEvent): void => {
       if (event.$case === 'message') this.got.push((event.value.id as number) - firstId);
     };
-    const link = { isFull: () => false, mayHandle: () => true, close: () => {}, send };
+    const link = {
+      isFull: () => false,
+      receivedBytes: () => 0,
+      mayHandle: () => true,
+      close: () => {},
+      send,
+    };
     const ping = (): void => {
       this.#attached.heard();
       host.process?.after(500, ping);

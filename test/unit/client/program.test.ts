@@ -1,12 +1,14 @@
 /**
  * A client as part of a program: when it keeps the process alive, how it closes, and what it does
- * with a blocked event loop, a shared signal and memory.
+ * with a blocked event loop, a shared signal, memory, and a mistake of the library.
  */
 
 import { getEventListeners } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
+import { type Client, createClient } from '../../../src/client/client.ts';
+import { ClientCore } from '../../../src/client/core.ts';
+import { resolveOptions } from '../../../src/client/options.ts';
 import { errorOf } from '../../support/caught-errors.ts';
 import { three, world } from '../../support/client/world.ts';
 
@@ -132,6 +134,48 @@ test('many calls add one listener to their signal, and it aborts those still ope
   const reasons = await Promise.all(calls.flat().map((call) => call.catch((reason) => reason)));
   assert.equal(new Set(reasons), new Set(['enough']));
 });
+
+const mistake = new TypeError('a mistake');
+const throwMistake = () => {
+  throw mistake;
+};
+
+/** Each plants a mistake in code that no call of the program has started. */
+const mistakes: Readonly<Record<string, (core: ClientCore) => unknown>> = {
+  'a timer': (core) => core.clock.after(10, throwMistake),
+  'the end of a turn': (core) => core.runningClock.afterTurn(throwMistake),
+  'a tick': (core) => Object.assign(core.watches, { check: throwMistake }),
+  'an event of a socket': (core) => {
+    Object.assign(core.link.window, { wake: throwMistake });
+    core.link.post({ id: core.link.expect({ kind: 'probe', replied() {} }), method: 'Status' });
+  },
+};
+
+for (const [name, plant] of Object.entries(mistakes)) {
+  test(`an exception in ${name} closes the client with it, and the program lives`, async () => {
+    const { clock, cluster } = world();
+    const reported: unknown[] = [];
+    let isAwaited = false;
+    const core = new ClientCore(resolveOptions({ targets: three }), {
+      ...cluster.deps(1),
+      onBroken: ({ cause }) => reported.push(cause),
+      awaited: (is) => {
+        isAwaited = is;
+      },
+    });
+    const client = createClient(core);
+    const lease = await clock.until(client.lease());
+    cluster.fate = () => 'lost';
+    const pending = [client.append('x'), client.watch({ key: 'a' }).next()].map(errorOf);
+    await clock.elapse(10);
+    plant(core);
+    const errors = await clock.until(Promise.all(pending));
+    assert.ok(errors.every(({ cause }) => cause === mistake));
+    assert.match((await errorOf(client.get('a'))).message, 'a mistake');
+    await clock.elapse(1000);
+    assert.equal([reported, lease.signal.aborted, isAwaited], [[mistake], true, false]);
+  });
+}
 
 test('a small value does not keep its reply in memory', async () => {
   const { clock, client } = inProcess();

@@ -171,7 +171,8 @@ export class BatchConnection
     this.#clusterId = deps.replica.clusterId;
     this.#keepalives = new BatchKeepalives(deps.clock.monotonicMillis());
     transport.onDrained(() => this.#drained());
-    this.#send({ hello: deps.replica.serverHello() });
+    const hasLeader = this.#clusterId !== null && deps.replica.leaderless() === null;
+    this.#send({ hello: { ...deps.replica.serverHello(), hasLeader } });
   }
 
   get hasReaders(): boolean {
@@ -182,6 +183,10 @@ export class BatchConnection
     if (this.#calls.values().some(({ receive }) => receive !== null)) return true;
     const local = this.#calls.values().reduce((sum, { isLocal }) => sum + Number(isLocal), 0);
     return this.#isBackingUp || (local > 0 && local === this.open.requests && !this.hasReaders);
+  }
+
+  get receivedBytes(): number {
+    return this.#transport.receivedBytes ?? 0;
   }
 
   get queuedBytes(): number {

@@ -25,6 +25,7 @@ export interface CallOwner {
   readonly client: ClientPath;
   readonly principal: Principal;
   readonly queuedBytes: number;
+  readonly receivedBytes: number;
   /** The number of the connection's calls that count against its user's limit of watches. They
    * share one counter, because the check of a new watch adds up all counters of its user. */
   readonly userWatches: { size: number };
@@ -99,6 +100,11 @@ export class BatchedCall extends CheckedCall {
 
   get account(): Account {
     return this.#owner.account;
+  }
+
+  /** Counts the whole stream, because a request that has not fully arrived has no call yet. */
+  get receivedBytes(): number {
+    return this.#owner.receivedBytes;
   }
 
   get queuedBytes(): number {

@@ -120,6 +120,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     const program = { ...hello, kind, name, user, tags: tagsOf(hello.tags) };
     const attached = replica.programs.attach(program, {
       isFull: () => isFull(call, queuedBytesMax),
+      receivedBytes: () => call.receivedBytes ?? 0,
       send: (event) => this.#send(event),
       mayHandle: (topic) => this.#denial(toRead, topic) === null,
       close: (error) => this.#fail(error),
