@@ -175,7 +175,7 @@ test('docs/WALKS.md names files and functions that exist', () => {
   assert.ok(steps.length > 15, `${steps.length} steps`);
   for (const [, file = '', name = ''] of steps) {
     const source = existsSync(`src/${file}`) ? readFileSync(`src/${file}`, 'utf8') : '';
-    const definition = new RegExp(`^[\\w ]*(?<![\\w#])${name}\\(`, 'm');
+    const definition = new RegExp(`^[\\w ]*(?<![\\w#])${name}[(<]`, 'm');
     assert.match(source, definition, `${file} ${name}`);
   }
 });

@@ -323,23 +323,34 @@ type Simple = Exclude<KeyOp, { op: 'txn' }>;
 /** @throws Rejected for what is wrong whatever the store holds. */
 function validate(op: KeyOp): void {
   if (op.op !== 'txn') return;
-  for (const path of pathsOf(op, [])) {
-    const puts = path.flatMap(({ op, at }) =>
-      op.op === 'put' ? [{ key: latin(op.key), at }] : [],
-    );
-    const isTwice = new Set(puts.map(({ key }) => key)).size < puts.length;
-    const isGone = path.some(({ op, at }) => {
-      if (op.op !== 'deleteRange') return false;
-      return puts.some((put) => isWithin(op)(put) && !isInEarlierNested(put.at, at));
-    });
-    if (isTwice || isGone) throw new Rejected('DUPLICATE_KEY');
+  const all = placedIn(op, [], []);
+  for (const put of all) {
+    if (put.op.op !== 'put') continue;
+    const pair = { key: latin(put.op.key) };
+    const collides = ({ op: other, at }: Placed): boolean => {
+      if (other.op === 'put') return at !== put.at && latin(other.key) === pair.key;
+      return other.op === 'deleteRange' && isWithin(other)(pair) && !isInEarlierNested(put.at, at);
+    };
+    if (all.some((other) => collides(other) && mayBothRun(put, other))) {
+      throw new Rejected('DUPLICATE_KEY');
+    }
   }
 }
 
-/** An operation, and its position in each transaction around it. */
+/** An operation, with its branch and its position in each transaction around it. */
 interface Placed {
   readonly op: Simple;
+  readonly branches: readonly number[];
   readonly at: readonly number[];
+}
+
+/** Whether two operations are not in different branches of one transaction. */
+function mayBothRun(one: Placed, other: Placed): boolean {
+  for (const [depth, position] of one.at.entries()) {
+    if (one.branches[depth] !== other.branches[depth]) return false;
+    if (position !== other.at[depth]) break;
+  }
+  return true;
 }
 
 /** Whether two operations are in nested transactions side by side, `one` in the earlier. */
@@ -349,14 +360,11 @@ function isInEarlierNested(one: readonly number[], other: readonly number[]): bo
   return areNested && (one[depth] as number) < (other[depth] as number);
 }
 
-/** All lists of simple operations that an operation may come to. */
-function pathsOf(op: KeyOp, at: readonly number[]): readonly (readonly Placed[])[] {
-  if (op.op !== 'txn') return [[{ op, at }]];
-  return [op.success, op.failure].flatMap((branch) =>
-    branch.reduce<readonly (readonly Placed[])[]>(
-      (paths, each, i) =>
-        paths.flatMap((path) => pathsOf(each, [...at, i]).map((more) => [...path, ...more])),
-      [[]],
-    ),
+/** All simple operations in an operation. The lists of those that may run together would be far too
+ * many: a claim of 256 shards has 2^256. */
+function placedIn(op: KeyOp, branches: readonly number[], at: readonly number[]): Placed[] {
+  if (op.op !== 'txn') return [{ op, branches, at }];
+  return [op.success, op.failure].flatMap((ops, branch) =>
+    ops.flatMap((each, i) => placedIn(each, [...branches, branch], [...at, i])),
   );
 }
