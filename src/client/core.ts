@@ -143,7 +143,8 @@ export class ClientCore implements Ticked {
     this.session = new Session(settings, parts, () => this.requests.doubtsEnded());
     this.requests = new Requests(parts, this.session);
     this.watches = new Watches(this);
-    this.serverChoice = new ServerChoice(settings, { link, clock, targets, rng });
+    const { session } = this;
+    this.serverChoice = new ServerChoice(settings, { link, clock, targets, rng, session });
   }
 
   get isEnded(): boolean {

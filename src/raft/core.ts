@@ -18,7 +18,7 @@ import {
   tickElection,
 } from './election/election.ts';
 import { becomeFollower } from './election/roles.ts';
-import { onTransfer } from './election/transfer.ts';
+import { awaitsVoteRequest, onTransfer } from './election/transfer.ts';
 import { idleTicks } from './idle.ts';
 import type { Input } from './inputs.ts';
 import { assertConsistent } from './invariants.ts';
@@ -129,6 +129,11 @@ export class RaftCore {
   /** The longest election timeout in ticks, including the measured round trip (timeouts.ts). */
   get electionTimeoutTicks(): number {
     return this.#state.timeouts.resignTicks;
+  }
+
+  /** Whether the last leadership that this server saw end was handed over, and not lost. */
+  get isHandover(): boolean {
+    return this.#state.isHandover;
   }
 
   /** Whether this server leads, and has entries that are not committed. */
@@ -283,7 +288,7 @@ export class RaftCore {
 
   #toLeader(message: AppendReply | HeartbeatReply | ReadRequest): void {
     const state = this.#state;
-    if (!this.#isOfThisTerm(message)) return;
+    if (awaitsVoteRequest(state, message) || !this.#isOfThisTerm(message)) return;
     const { leading } = state;
     if (message.type === 'readRequest') onReadRequest(state, message);
     const progress = leading?.followers.get(message.from);

@@ -10,6 +10,8 @@
  *  4. `apply` effects run in order, each index once.
  *  5. A `persisted` event carries the term of its entry. If that entry was truncated since, the
  *     event is stale, and the core drops it.
+ *  6. A `send` with after: 'entries' need not wait for the disk either, but travels behind the
+ *     appends that were sent to its receiver. Only speed depends on this.
  * Source: Raft thesis 10.2.1 (writing to the leader's disk in parallel); etcd-io/raft's Ready.
  */
 
@@ -34,7 +36,11 @@ export type Effect =
       readonly lastIndex: Index;
       readonly lastTerm: Term;
     }
-  | { readonly type: 'send'; readonly message: Message; readonly after: 'now' | 'persisted' }
+  | {
+      readonly type: 'send';
+      readonly message: Message;
+      readonly after: 'now' | 'entries' | 'persisted';
+    }
   /** All entries up to `upTo` are committed: apply them in order, then report `applied`. */
   | { readonly type: 'apply'; readonly upTo: Index }
   /** Read entries from disk that a follower needs and memory no longer has; report `fetched`. */

@@ -73,6 +73,9 @@ export class CoreState {
   /** Before this tick, shortly after its start, the server becomes a candidate only with the
    * pre-votes of all voters. */
   unanimousUntilTick: number;
+  /** True if the last leader that this server knew was running when its leadership ended, as in a
+   * transfer. That leader will still answer the requests that it has. */
+  isHandover = false;
   /** Votes of the current campaign. */
   readonly votes = new Map<MemberId, boolean>();
   leading: Leading | null = null;
@@ -247,6 +250,11 @@ export class CoreState {
     if (isVoter(log.configuration, self)) return true;
     if (this.isNeeded) return true;
     return log.configurationIndex > this.commit && isVoter(log.previousConfiguration, self);
+  }
+
+  /** Whether this follower has heard from its leader within the shortest election timeout. */
+  get hearsLeader(): boolean {
+    return this.now - this.leaderContactTick < this.timeouts.leaderStickinessTicks;
   }
 
   /** False while the configuration is older than this server's admission. */

@@ -500,24 +500,27 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       },
       roleChanged: (role, term, leader) => {
         const leads = role === 'leader';
-        this.requests.leaderChanged(leader, () => leads && this.versions.elected());
+        const { isHandover } = this.core;
+        this.requests.leaderChanged(leader, isHandover, () => leads && this.versions.elected());
+        if (leader !== noMember) this.reads.leaderFound();
         this.leaseManager.roleChanged(leads, term, leader);
         this.membership.roleChanged(leads, term, leader);
         this.alarm.roleChanged(leads);
-        this.history.roleChanged();
+        this.history.roleChanged(isHandover);
         listener.roleChanged(role, term, leader);
       },
       sendSnapshot: (to) => this.snapshots.orders.order(to),
       note: (note) => {
         if (note.event === 'campaign') listener.campaigned();
-        logNote(note, this.#deps.log, peers);
+        // The votes and appends of this step leave first, because writes may wait for them.
+        this.#deps.clock.afterTurn(() => logNote(note, this.#deps.log, peers));
       },
       ticked: () => {
         for (const part of this.#parts) part.ticked?.();
         listener.ticked(this.core.leader);
       },
       hasListeners: () => listener.hasListeners(),
-      send: (message) => this.links.send(message),
+      send: (message, followsEntries) => this.links.send(message, followsEntries),
       fatal: (reason) => this.#fatal(reason),
     };
   }
@@ -568,6 +571,7 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       port: this.links,
       gate: (command) => this.versions.error(command),
       quota: (command) => this.quota.admit(command),
+      electionMillis: () => this.core.electionTimeoutTicks * this.#options.tickMillis,
       reach: () => this.alarm.reach,
     });
   }

@@ -171,7 +171,7 @@ export class RunningServer implements ServerRun {
         },
         gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
-        askClientsToLeave: () => void this.#askClientsToLeave(),
+        askClientsToLeave: () => this.#askClientsToLeave(),
         otherMembers: (members) => deps.noted.note.update(this.#clusterName, members),
         copyDetected: (peer, notice) => copies.reported(peer, notice),
         ownKeyAt: (address) => copies.ownKeyAt(address),

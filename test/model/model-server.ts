@@ -210,7 +210,7 @@ export class ModelServer {
         this.writes.push(effect);
         write(this.image, this.base, effect);
       } else if (effect.type === 'send') {
-        const need = effect.after === 'now' ? 0 : this.writes.length;
+        const need = effect.after === 'persisted' ? this.writes.length : 0;
         if (need === 0) this.sent.push(effect.message);
         else this.held.push({ need, message: effect.message });
       } else if (effect.type === 'apply') {

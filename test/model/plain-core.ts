@@ -49,6 +49,7 @@ const knownFields: Readonly<Record<string, readonly string[]>> = {
       'turnTick',
       'timeouts',
       'isNeeded',
+      'isHandover',
       // Always 0: the model leaves this rule off, as it only delays elections.
       'unanimousUntilTick',
       'knownCommit',

@@ -93,6 +93,8 @@ export function serverText(server: ModelServer, as: Renaming): string {
     `${state.term} ${nobodyAs(state.vote)} ${state.role} ${nobodyAs(state.leader)}`,
     `${state.commit} ${state.applied} ${appliedIndex} ${state.log.persisted} ${votes.join()}`,
     `${state.knownCommit?.index}.${state.knownCommit?.term}`,
+    // A follower's flag is only read outside the core.
+    state.role !== 'follower' && state.isHandover,
     (state.log as PlainLog)._writes
       .map(({ index, term, cutFrom }) => `${index}.${term}.${cutFrom}`)
       .join(),

@@ -132,7 +132,7 @@ export const electionMutants: readonly Mutant[] = [
     name: 'loyal-for-ever',
     traps: [28, 31],
     file: 'src/raft/election/election.ts',
-    from: "state.role === 'leader' ||\n    state.now - state.leaderContactTick < state.timeouts.leaderStickinessTicks",
+    from: "state.role === 'leader' || state.hearsLeader",
     to: 'true',
     killer: { file: 'unit/raft/traps.test.ts', test: 'trap 31' },
     why: 'nobody is ever elected after the first leader has died',

@@ -5,6 +5,40 @@
 import type { Mutant } from './mutant.ts';
 
 export const requestMutants: readonly Mutant[] = [
+  // Handovers
+  {
+    name: 'handover-fails-forwarded-writes',
+    file: 'src/replica/consensus/requests.ts',
+    from: 'if (!isHandover) this.#giveUpFormer();',
+    to: 'if (leader >= 0) this.#giveUpFormer();',
+    killer: { file: 'sim/scenarios/handovers.long.test.ts', test: 'a transfer among five voters' },
+    why: 'clients repeat writes that the former leader was about to answer',
+  },
+  {
+    name: 'handover-reorders-writes',
+    file: 'src/replica/consensus/held-requests.ts',
+    from: '.sort((one, other) => one.order - other.order)',
+    to: '',
+    killer: { file: 'sim/scenarios/handovers.long.test.ts', test: 'a transfer among five voters' },
+    why: 'a newer write overtakes a refused one, and its session rejects it',
+  },
+  {
+    name: 'handover-waits-for-last-entries',
+    file: 'src/raft/election/transfer.ts',
+    from: 'progress.next > state.log.lastIndex;',
+    to: 'progress.match === state.log.lastIndex;',
+    killer: { file: 'sim/scenarios/handovers.long.test.ts', test: 'a transfer among five voters' },
+    why: 'writes wait for one more round trip',
+  },
+  {
+    name: 'handover-moves-client-early',
+    file: 'src/client/connection/session.ts',
+    from: 'if (this.#sender.inFlight === 0 || this.#drained !== null) return then();',
+    to: 'if (this.#drained === null) return then();',
+    killer: { file: 'sim/scenarios/handovers.long.test.ts', test: 'a stop of a follower' },
+    why: 'a client that leaves a stopping server sends its open writes twice',
+  },
+
   // Reads
   {
     name: 'read-without-quorum',

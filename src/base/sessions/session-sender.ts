@@ -96,6 +96,11 @@ export class SessionSender<Write extends NumberedWrite> {
     return this.#isPaused;
   }
 
+  /** How many copies of writes were sent, and have not been answered. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
   /** Lets `pump` send again after an error, unless copies of writes are still in flight. */
   resume(): void {
     if (this.#inFlight === 0) this.#isPaused = false;

@@ -96,6 +96,9 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** Called when the server has accepted the TCP connection. */
   readonly accepted: () => void;
+  /** Called when the server has answered. The link moves there when `move` is called, and the
+   * connection in use serves until then. @default the link moves at once */
+  readonly prepare?: (move: () => void) => void;
 }
 
 /** The server that a link looks for while its connection still works: any other, or one that has a
@@ -341,10 +344,11 @@ export class Link {
       attempt.accepted();
     });
     const connection = new Connection(stream, { address, connectMillis }, this.#clock);
-    return await this.#adopt(stream, connection, attempt.signal);
+    return await this.#adopt(stream, connection, attempt);
   }
 
-  #adopt(stream: ClientStream, connection: Connection, signal: AbortSignal): Promise<boolean> {
+  #adopt(stream: ClientStream, connection: Connection, attempt: Attempt): Promise<boolean> {
+    const { signal, prepare = (move) => move() } = attempt;
     const { guard } = this.#deps;
     return new Promise((resolve, reject) => {
       let isWaiting = true;
@@ -368,13 +372,20 @@ export class Link {
         if (isWaiting) fail(new Error(reason));
         else this.#closed(connection, reason);
       };
-      const received = (frames: readonly Uint8Array[]): void => {
-        if (!isWaiting) return this.#receive(connection, frames);
-        const hello = this.#validate(frames, connection.address);
+      const first: Uint8Array[] = [];
+      const move = (): void => {
+        if (!isWaiting) return;
+        const hello = this.#validate(first, connection.address);
         if (hello instanceof Error) return fail(hello);
         stopWaiting();
         this.#begin(connection, hello, resolve);
-        this.#receive(connection, frames.slice(1));
+        this.#receive(connection, first.splice(0).slice(1));
+      };
+      const received = (frames: readonly Uint8Array[]): void => {
+        if (!isWaiting) return this.#receive(connection, frames);
+        const hasAnswered = first.length > 0;
+        first.push(...frames);
+        if (!hasAnswered) prepare(move);
       };
       stream.onDrain(guard(() => this.#drained(connection)));
       stream.onClose(guard(closed));

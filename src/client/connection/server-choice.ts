@@ -10,7 +10,8 @@
  * leader, and so a majority.
  *
  * Invariant: the stream in use serves until the next one is open. So a move that fails does no
- * harm: any server accepts any request.
+ * harm: any server accepts any request. The writes in flight are answered before a move, unless
+ * that takes long, so that none is repeated.
  */
 
 import { Backoff } from '../../base/backoff.ts';
@@ -22,6 +23,7 @@ import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.t
 import type { ClientSettings } from '../options.ts';
 import type { Receiver, Reply } from './connection.ts';
 import type { LinkUserDeps, Sought } from './link.ts';
+import type { Session } from './session.ts';
 import type { Targets } from './targets.ts';
 
 const probeEveryMillis = 2000;
@@ -54,6 +56,10 @@ const moveMillisMax = 60_000;
  * stale reads are fast.
  */
 const sameDistanceMillis = 25;
+/** How long a move waits for the writes in flight: the three round trips of a write through a
+ * follower, and time for the disks. A server that stops waits 250 ms for its clients. */
+const drainRoundTrips = 3;
+const drainMillis = 100;
 
 /** A server counts as lacking a majority after this time without a leader, milliseconds. Most
  * elections are shorter. */
@@ -74,6 +80,8 @@ export interface ServerChoiceDeps extends LinkUserDeps {
    * miss the majority when it is cut off, so the link then searches until it has a better server.
    * @default false */
   readonly carriesMessages?: boolean;
+  /** The writes that a move waits for. @default the link carries none */
+  readonly session?: Pick<Session, 'drain'>;
 }
 
 /** Chooses the server of one client, and moves the client there. */
@@ -100,6 +108,9 @@ export class ServerChoice implements Receiver {
   #isAskedToLeave = false;
   /** Whether the server in use has said that it is about to stop. */
   #isStopping = false;
+  /** The server that the client has just left because it stops. It may lead for a moment longer,
+   * and the client must not return for that. Null from the next server's second status on. */
+  #stoppingMember: number | null = null;
   #pause: Timer | null = null;
   #seeking: AbortController | null = null;
   /** When and why this class moved the client to the server in use; null: it did not. */
@@ -133,6 +144,7 @@ export class ServerChoice implements Receiver {
    */
   closed(isMove: boolean): void {
     const [adopted, isForced] = [this.#adopted, !isMove || this.#isAskedToLeave];
+    this.#stoppingMember = this.#isStopping ? (this.#status?.self.memberId ?? null) : null;
     this.#adopted = null;
     this.#isAskedToLeave = false;
     this.#isStopping = false;
@@ -191,6 +203,7 @@ export class ServerChoice implements Receiver {
     const { targets, clock, link } = this.#deps;
     this.#answerMillis = clock.monotonicMillis() - this.#askedMillis;
     this.#roundTripMillis = Math.min(this.#roundTripMillis, this.#answerMillis);
+    if (this.#status !== null) this.#stoppingMember = null;
     this.#status = status;
     const { self, leader } = status;
     // A program must learn soon that its server is cut off, however many clients that has.
@@ -277,6 +290,7 @@ export class ServerChoice implements Receiver {
     if (goal === 'away') return this.#mustGo ? others.filter(isFit) : [];
     if (goal === 'leader') {
       const leader = this.#settings.preferLeader ? status.leader?.memberId : null;
+      if (leader === this.#stoppingMember) return [];
       return others.filter(({ memberId, drained }) => memberId === leader && !drained);
     }
     return this.#isFar ? others.filter(isFit) : [];
@@ -291,7 +305,11 @@ export class ServerChoice implements Receiver {
    * enough for the goal. Slower servers are given up before the TLS handshake.
    */
   async #seek(goal: Goal, addresses: readonly string[]): Promise<void> {
-    const { clock, link } = this.#deps;
+    const { clock, link, session } = this.#deps;
+    const prepare = (move: () => void): void => {
+      if (session === undefined) move();
+      else session.drain(drainRoundTrips * this.#roundTripMillis + drainMillis, move);
+    };
     const connectMillisMax = {
       away: this.#settings.dialTimeoutMillis,
       leader: this.#answerMillis + sameDistanceMillis,
@@ -302,7 +320,7 @@ export class ServerChoice implements Receiver {
       this.#seeking = attempt;
       const late = afterEvents(clock, connectMillisMax, () => attempt.abort());
       const isThere = await link
-        .reach(address, { signal: attempt.signal, accepted: () => late.cancel() })
+        .reach(address, { signal: attempt.signal, accepted: () => late.cancel(), prepare })
         .catch(() => false);
       late.cancel();
       if (this.#seeking !== attempt) return;

@@ -52,6 +52,8 @@ export class Session implements CommandOwner {
   /** The timer of the pause after an error; null: the session is not pausing. */
   #retryTimer: Timer | null = null;
   #failures = 0;
+  /** Ends the wait of `drain`; null: the session does not wait. */
+  #drained: (() => void) | null = null;
   /**
    * For each call of `hold` that is not released: the position of the first write that it holds
    * back. In ascending order.
@@ -75,7 +77,7 @@ export class Session implements CommandOwner {
     this.#waiting = new Backlog(settings, this);
     this.#sender = new SessionSender<SessionCommand>(
       {
-        hasRoom: () => this.#link.window.hasRoom('write'),
+        hasRoom: () => this.#drained === null && this.#link.window.hasRoom('write'),
         next: () => this.#next(),
         send: (command, { session, sequence, acknowledgedBelow }) => {
           const { method, request } = command.call;
@@ -152,7 +154,26 @@ export class Session implements CommandOwner {
     if (this.isBusy) this.#pumpSoon();
   }
 
+  /**
+   * Sends no more writes until those in flight are answered, and then calls `then`. A move to
+   * another server at that moment repeats no write.
+   * @param millisMax the longest wait
+   */
+  drain(millisMax: number, then: () => void): void {
+    if (this.#sender.inFlight === 0 || this.#drained !== null) return then();
+    const end = (): void => {
+      if (this.#drained !== end) return;
+      this.#drained = null;
+      late.cancel();
+      then();
+      if (this.isBusy) this.#pumpSoon();
+    };
+    const late = this.#clock.after(millisMax, end);
+    this.#drained = end;
+  }
+
   closed(): void {
+    if (this.#drained !== null) this.#clock.afterTurn(this.#drained);
     this.#isRegistering = false;
     for (const command of this.#sender.writes) {
       if (command.isInFlight) this.#sender.failed(command, disconnected);
@@ -185,6 +206,8 @@ export class Session implements CommandOwner {
   /** Handles the server's reply to a write. Only `SessionCommand` calls this. */
   replied(command: SessionCommand, reply: Reply): void {
     const { error } = reply;
+    // The rest of the server's message is delivered before the connection is replaced.
+    if (this.#drained !== null && this.#sender.inFlight === 1) this.#clock.afterTurn(this.#drained);
     if (error !== null && !reply.isApplied) return this.#sender.failed(command, error);
     command.outcome = outcomeOf(command, reply);
     this.#failures = 0;

@@ -1,7 +1,7 @@
 /**
  * The transfer of the leadership that this server has begun, for an operator or for the planner.
  *
- * Invariant: a leader accepts no commands during a transfer. So after a failed transfer, the
+ * Invariant: writes wait during the last phase of a transfer. So after a failed transfer, the
  * membership planner has to wait before it tries again, longer each time.
  */
 

@@ -83,7 +83,7 @@ export interface MembershipDeps
   readonly tombstones: () => readonly { readonly name: string; readonly removedAtIndex: Index }[];
   /** The disk space that a new server needs for this server's state, bytes. */
   readonly joinBytes: () => number;
-  /** Has a member move its programs away. Calls `done` also if the member does not answer. */
+  /** Has a member move its clients and programs away. Calls `done` also without an answer. */
   readonly vacate: (member: MemberId, done: () => void) => void;
 }
 
@@ -346,6 +346,8 @@ export class MembershipRunner implements MembershipChanges {
       this.#otherLeader = noMember;
       this.#transfer.restart();
       this.#movedAt = this.#leadingSince;
+      // The writes that have waited for the election come before the first plan.
+      this.#plannedAt = this.#leadingSince;
     }
     this.#leading = leading;
   }
@@ -571,7 +573,7 @@ export class MembershipRunner implements MembershipChanges {
     return step;
   }
 
-  /** A removed server is cut off at once, and its programs' calls would fail. So they move first.
+  /** A removed server is cut off at once, and its clients' calls would fail. So they move first.
    * A leader hands over, and its successor does this. */
   #removalStep(input: PlannerInput, request: RemovalRequest): RequestStep {
     const step = acceptRemoval(input, request);

@@ -5,7 +5,8 @@
  *
  * Invariants: the server waits only while a leader can still do something for it, so a whole
  * cluster stops quickly, together or in turn. Its time limit begins anew whenever the majority
- * needs it. Source: docs/adr/0010.
+ * needs it. A server that has led exits only after its successor has committed, so it can answer
+ * all requests that it took as the leader. Source: docs/adr/0010, 0042.
  */
 
 import type { BaseDeps } from '../../base/base-deps.ts';
@@ -57,6 +58,8 @@ export class OrderlyStop {
   #timer: Timer | null = null;
   /** The leader whose answer is outstanding; `noMember`: none is. */
   #asked: MemberId = noMember;
+  /** Whether this server has led during its stop, and has not waited for a successor since. */
+  #hasLed = false;
 
   constructor(deps: OrderlyStopDeps) {
     this.#deps = deps;
@@ -105,12 +108,22 @@ export class OrderlyStop {
 
   #ask(replica: ClusterReplica, leader: MemberInfo, waitedMillis: number): void {
     if (leader.id === replica.identity.memberId) {
+      this.#hasLed = true;
       return this.#obey(replica.membership.askToExit(leader.id, waitedMillis), waitedMillis);
     }
     if (this.#asked === leader.id) return;
     this.#asked = leader.id;
-    this.#deps.control.askToStop(leader.id, waitedMillis, (verdict) => {
+    const answered = (): void => {
       if (this.#asked === leader.id) this.#asked = noMember;
+    };
+    if (this.#hasLed) {
+      // The barrier opens when the successor's first commit is applied here. A question before
+      // that would also run the successor's planner ahead of the writes that have waited.
+      this.#hasLed = false;
+      return replica.reads.barrier(answered);
+    }
+    this.#deps.control.askToStop(leader.id, waitedMillis, (verdict) => {
+      answered();
       this.#obey(verdict, waitedMillis);
     });
   }

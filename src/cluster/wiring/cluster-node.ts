@@ -147,8 +147,9 @@ export interface ClusterNodeDeps
    * again as a new member.
    */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
-  /** Asks the clients to move to other servers, because this one is about to be removed. */
-  readonly askClientsToLeave: () => void;
+  /** Asks the clients to move to other servers, because this one is about to be removed.
+   * Resolves when they have had the time to move. */
+  readonly askClientsToLeave: () => Promise<unknown>;
   /** Called with the other members, whenever they or their addresses may have changed.
    * @default ignored */
   readonly otherMembers?: (others: readonly PeerAddresses[]) => void;
@@ -466,8 +467,8 @@ export class ClusterNode {
     });
     this.api.onMemberRequest(termStartsRequest, () => replica.history.answer());
     this.#control.memberMethods.set(vacateRequest, (empty, answer) => {
-      this.#deps.askClientsToLeave();
-      this.programs.drain(() => answer(empty), vacantMillis);
+      const moved = this.#deps.askClientsToLeave();
+      this.programs.drain(() => void moved.then(() => answer(empty)), vacantMillis);
     });
     this.#replica = replica;
     this.#changes.renewed(replica.machine);
@@ -496,7 +497,8 @@ export class ClusterNode {
       tombstones: () => replica.machine.members.tombstones,
       joinBytes: () => replica.fullMembers.joinBytes,
       vacate: (id, done) => {
-        if (!this.programs.isUsed(this.#peers.peerOf(id) ?? '')) return done();
+        const runs = replica.core.status().progress.get(id)?.recentlyActive === true;
+        if (!runs && !this.programs.isUsed(this.#peers.peerOf(id) ?? '')) return done();
         this.#control.askMember(id, vacateRequest, new Uint8Array(), done);
       },
     });

@@ -59,6 +59,7 @@ export function takeTurn(state: CoreState, gone: MemberId): void {
 /** Asks for pre-votes. A single voter needs none and becomes leader at once. */
 export function campaign(state: CoreState): void {
   state.role = 'preCandidate';
+  state.isHandover = false;
   beginVotes(state);
   state.note('campaign', { term: state.term + 1, preVote: true });
   if (voteResult(state.log.configuration, state.votes) === 'won') stand(state, false);
@@ -69,6 +70,7 @@ export function campaign(state: CoreState): void {
  * requested the election. */
 function stand(state: CoreState, transfer: boolean): void {
   state.role = 'candidate';
+  state.isHandover = transfer;
   state.setTerm(state.term + 1);
   state.setVote(state.self);
   beginVotes(state);
@@ -142,10 +144,7 @@ function mustTakeOver(state: CoreState, { from, term }: VoteRequest): boolean {
  * heard from its leader within the shortest election timeout. */
 function isSticky(state: CoreState, request: VoteRequest): boolean {
   if (request.transfer || state.leader === noMember || state.leader === request.from) return false;
-  return (
-    state.role === 'leader' ||
-    state.now - state.leaderContactTick < state.timeouts.leaderStickinessTicks
-  );
+  return state.role === 'leader' || state.hearsLeader;
 }
 
 /**

@@ -46,6 +46,9 @@ export function becomeFollower(
   reason: string,
 ): void {
   const { leading, role } = state;
+  if (leading !== null) state.isHandover = leading.transfer?.phase === 'electing';
+  else if (state.leader !== noMember)
+    state.isHandover = leader !== state.leader && state.hearsLeader;
   if (term > state.term) state.setTerm(term);
   state.role = 'follower';
   state.leading = null;
@@ -75,7 +78,11 @@ export function becomeLeader(state: CoreState, alone: boolean): void {
   leading.uncommittedBytes = state.log.bytesBetween(state.commit + 1, state.log.lastIndex);
   for (const [id, granted] of state.votes) {
     const progress = leading.followers.get(id);
-    if (progress !== undefined && granted) progress.lastContactTick = state.now;
+    if (progress === undefined || !granted) continue;
+    progress.lastContactTick = state.now;
+    // The former leader has sent all voters its whole log. A probe would keep the writes that have
+    // waited back for another round trip.
+    if (state.isHandover) progress.assumeMatch();
   }
   state.note('leader elected', { term: state.term, lastIndex: state.log.lastIndex });
   appendAsLeader(state, leading, [ownEntry(state, null)]);

@@ -1,15 +1,18 @@
 /**
- * Leadership transfer: the leader rejects proposals, lets the target catch up, and asks it to
- * campaign. The transfer ends when the target is elected, which this server sees as a change of
- * role, or with an error after a timeout.
- * Invariant: only a voter of the incoming set is asked to campaign.
- * Source: Raft thesis 3.10.
+ * Leadership transfer. The leader accepts proposals while the target catches up. It then refuses
+ * them, and asks the target to campaign right behind the last entries, without waiting for their
+ * acknowledgement. So only the election lies between the writes of the two leaders. The transfer
+ * ends when this server sees the target's term, or with an error after a timeout.
+ * Invariants: only a voter of the incoming set is asked to campaign. No proposal is refused before
+ * the target has stored all that the log had when the transfer began.
+ * Source: Raft thesis 3.10; docs/adr/0042.
  */
 
-import { sendTimeoutNow } from '../replication/commit.ts';
+import type { Message } from '../messages.ts';
+import { completeConfigurationChange, sendTimeoutNow } from '../replication/commit.ts';
 import type { Leading } from '../replication/leading.ts';
 import type { Progress } from '../replication/progress.ts';
-import { replicateNow } from '../replication/replication.ts';
+import { broadcast, replicateNow } from '../replication/replication.ts';
 import type { CoreState } from '../state.ts';
 import { type MemberId, noMember } from '../types.ts';
 
@@ -31,22 +34,45 @@ export function onTransfer(state: CoreState, ref: number, to: MemberId, isForced
     state.reject(ref, 'CHANGE_REFUSED', message);
     return;
   }
-  leading.transfer = { ref, to: target, tick: state.now, isForced, reported: false };
+  const index = state.log.lastIndex;
+  leading.transfer = { ref, to: target, index, tick: state.now, isForced, phase: 'catchingUp' };
+  leading.isThrifty = false;
   state.note('transfer begun', { to: target });
-  maybeReport(state, leading, progress);
-  if (!leading.transfer.reported) replicateNow(state, leading, progress);
+  replicateNow(state, leading, progress);
+  advanceTransfer(state, leading, progress);
 }
 
-/**
- * Sends TimeoutNow to the target of a leadership transfer if the target has the whole log. Each
- * heartbeat reply of the target repeats the message, in case it was lost.
- */
-export function maybeReport(state: CoreState, leading: Leading, progress: Progress): void {
+/** Moves a transfer to its next phases, as far as the progress of its target allows. */
+export function advanceTransfer(state: CoreState, leading: Leading, progress: Progress): void {
   const { transfer } = leading;
-  if (transfer === null || transfer.to !== progress.id) return;
-  if (progress.match < state.log.lastIndex) return;
-  transfer.reported = true;
-  sendTimeoutNow(state, transfer.to);
+  if (transfer?.to !== progress.id) return;
+  if (transfer.phase === 'catchingUp' && progress.match >= transfer.index) {
+    transfer.phase = 'closed';
+    transfer.tick = state.now;
+    // A deferred follower would miss the last entries, and the successor would have to probe it.
+    broadcast(state, leading);
+  }
+  const hasSentAll = progress.state === 'replicate' && progress.next > state.log.lastIndex;
+  if (transfer.phase !== 'closed' || !hasSentAll) return;
+  transfer.phase = 'electing';
+  sendTimeoutNow(state, transfer.to, 'entries');
+}
+
+/** Handles a heartbeat reply. TimeoutNow may have been lost, so the target gets it again. */
+export function repeatTransfer(state: CoreState, leading: Leading, progress: Progress): void {
+  const { transfer } = leading;
+  if (transfer?.to !== progress.id) return;
+  if (transfer.phase !== 'electing') advanceTransfer(state, leading, progress);
+  else if (progress.match >= state.log.lastIndex) sendTimeoutNow(state, transfer.to, 'now');
+}
+
+/** Whether a reply only shows that the target has begun its campaign. The leader ignores it, and
+ * steps down at the vote request. That comes after the acknowledgement of the last entries, so the
+ * leader can still commit and answer them. */
+export function awaitsVoteRequest(state: CoreState, { type, from, term }: Message): boolean {
+  const transfer = state.leading?.transfer;
+  if (transfer?.phase !== 'electing') return false;
+  return type === 'heartbeatReply' && from === transfer.to && term === state.term + 1;
 }
 
 /**
@@ -61,12 +87,13 @@ export function tickTransfer(state: CoreState, leading: Leading): void {
   const ticksMax = options.transferTicksMax + 6 * timeouts.roundTripTicks;
   if (transfer === null || state.now - transfer.tick < ticksMax) return;
   const match = leading.followers.get(transfer.to)?.match ?? 0;
-  if (transfer.isForced && !transfer.reported && match >= state.commit) {
-    leading.transfer = { ...transfer, tick: state.now, reported: true };
-    sendTimeoutNow(state, transfer.to);
+  if (transfer.isForced && match >= state.commit && match < state.log.lastIndex) {
+    leading.transfer = { ...transfer, tick: state.now, isForced: false, phase: 'electing' };
+    sendTimeoutNow(state, transfer.to, 'now');
     return;
   }
   leading.transfer = null;
-  state.note('transfer given up', { to: transfer.to, reported: transfer.reported });
+  state.note('transfer given up', { to: transfer.to, reported: transfer.phase === 'electing' });
   state.reject(transfer.ref, 'TIMEOUT', 'the target did not take over in time');
+  completeConfigurationChange(state, leading);
 }

@@ -28,6 +28,8 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
   state.commitTo(index);
   deferSpareFollowers(state, leading, before);
   if (first) startRound(state, leading);
+  // The former leader answers its last requests when it learns of this commit.
+  if (first && state.isHandover) broadcastCommit(state, leading);
   for (const progress of leading.followers.values()) notifyListeners(state, leading, progress);
   completeConfigurationChange(state, leading);
 }
@@ -40,6 +42,8 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
 export function completeConfigurationChange(state: CoreState, leading: Leading): void {
   const { configuration, configurationIndex } = state.log;
   if (configurationIndex > state.commit || !leading.ownTermCommitted) return;
+  // The successor would lack a further entry, and lose its election. It continues the change.
+  if (leading.isClosed) return;
   if (isJoint(configuration)) {
     if (state.applied < configurationIndex) return;
     appendAsLeader(state, leading, [ownEntry(state, leaveJoint(configuration))]);
@@ -59,14 +63,18 @@ function dropLostTransfer(state: CoreState, leading: Leading): void {
 }
 
 function handOver(state: CoreState, leading: Leading): void {
+  broadcast(state, leading);
   broadcastCommit(state, leading);
   const best = leading.bestVoter();
-  if (best !== null) sendTimeoutNow(state, best.id);
+  if (best !== null) sendTimeoutNow(state, best.id, 'entries');
   becomeFollower(state, state.term, noMember, 'no voter in the committed configuration');
+  state.isHandover = best !== null;
 }
 
-/** Asks `to` to campaign at once. */
-export function sendTimeoutNow(state: CoreState, to: MemberId): void {
+/** Asks `to` to campaign at once.
+ * @param after `entries`: the request follows the appends that are on their way */
+export function sendTimeoutNow(state: CoreState, to: MemberId, after: 'now' | 'entries'): void {
   assert(state.log.configuration.voters.includes(to), 'only a voter is asked to campaign');
-  state.sendNow({ type: 'timeoutNow', from: state.self, to, term: state.term });
+  const message = { type: 'timeoutNow', from: state.self, to, term: state.term } as const;
+  state.emit({ type: 'send', message, after });
 }

@@ -16,11 +16,16 @@ import { Progress } from './progress.ts';
 export interface Transfer {
   readonly ref: number;
   readonly to: MemberId;
-  readonly tick: number;
+  /** The last index of the log when the transfer began. */
+  readonly index: Index;
+  /** The tick from which the time limit counts. It begins anew when the log is closed. */
+  tick: number;
   /** True if the target may campaign without the entries that are not committed. */
   readonly isForced: boolean;
-  /** True once TimeoutNow was sent to the target of the transfer. */
-  reported: boolean;
+  /** `catchingUp`: the target lacks entries up to `index`, and proposals are still accepted.
+   * `closed`: proposals are refused, and the target has not been sent all entries yet.
+   * `electing`: the target was sent TimeoutNow. */
+  phase: 'catchingUp' | 'closed' | 'electing';
 }
 
 /** The parts of the core's state that the class `Leading` reads. */
@@ -131,6 +136,11 @@ export class Leading {
   /** True when this follower answered within an election timeout. */
   isActive(progress: Progress): boolean {
     return this.#state.now - progress.lastContactTick < this.#state.timeouts.resignTicks;
+  }
+
+  /** True while the log takes no new entries, because the successor must have all of them. */
+  get isClosed(): boolean {
+    return this.transfer !== null && this.transfer.phase !== 'catchingUp';
   }
 
   /** True once an entry of this leader's own term is committed. */

@@ -162,7 +162,9 @@ export function onFetched(
 /** The link to a follower broke: appends in its pipeline may be lost. */
 export function onUnreachable(leading: Leading, peer: MemberId): void {
   const progress = leading.followers.get(peer);
-  if (progress?.state === 'replicate') progress.becomeProbe(progress.match + 1);
+  if (progress?.state !== 'replicate') return;
+  // Without any answer the pipeline was a guess. A probe at index 1 would need a snapshot.
+  progress.becomeProbe(progress.match === 0 ? leading.firstIndex : progress.match + 1);
 }
 
 /**

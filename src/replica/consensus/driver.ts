@@ -65,8 +65,9 @@ export interface DriverEvents {
   ticked(): void;
   /** Whether clients of this server wait for changes. */
   hasListeners(): boolean;
-  /** Sends a message to a member; false when there is no link to it now. */
-  send(message: Message): boolean;
+  /** Sends a message to a member; false when there is no link to it now.
+   * @param followsEntries whether the message must not overtake earlier appends */
+  send(message: Message, followsEntries: boolean): boolean;
   /** Called when the log is damaged, or an invariant is broken: the process must end. */
   fatal(reason: string): void;
 }
@@ -321,7 +322,8 @@ export class Driver {
       case 'persist':
         return this.#persist(effect);
       case 'send':
-        return this.#send(effect.message, effect.after === 'now' ? 0 : this.#issued);
+        if (effect.after === 'persisted') return this.#sendWhenDurable(effect.message);
+        return this.#deliver(effect.message, effect.after === 'entries');
       case 'apply':
         this.#commits.committed(effect.upTo);
         return events.applyUpTo(effect.upTo);
@@ -364,7 +366,8 @@ export class Driver {
     });
   }
 
-  #send(message: Message, need: number): void {
+  #sendWhenDurable(message: Message): void {
+    const need = this.#issued;
     if (need <= this.#durable) return this.#deliver(message);
     this.#waiting.push({ need, message });
     if (this.#waiting.length <= waitingMax) return;
@@ -383,8 +386,8 @@ export class Driver {
     if (count > 0) this.#waiting.splice(0, count);
   }
 
-  #deliver(message: Message): void {
-    if (!this.#deps.events.send(message)) this.linkDown(message.to);
+  #deliver(message: Message, followsEntries = false): void {
+    if (!this.#deps.events.send(message, followsEntries)) this.linkDown(message.to);
   }
 
   #fetch(effect: Extract<Effect, { type: 'fetch' }>): void {

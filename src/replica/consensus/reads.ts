@@ -58,7 +58,8 @@ export class Reads {
   #gathering: Waiting[] = [];
   /** Reads that wait for a read index, by the number of the request to the core. */
   readonly #asked = new Map<number, Asked>();
-  /** Reads that the core has rejected, as when there is no leader. The next tick retries them. */
+  /** Reads that the core has rejected, as when there is no leader. They are retried when a
+   * leader is found, and at each tick. */
   #rejected: Waiting[] = [];
   #applying: Applying[] = [];
   /** The latest time for which this server is known to have applied everything then committed;
@@ -142,6 +143,11 @@ export class Reads {
     this.#asked.delete(request.ref);
     for (const one of asked.waiting) this.#rejected.push(one);
     return true;
+  }
+
+  /** Retries the reads that were rejected for lack of a leader. */
+  leaderFound(): void {
+    for (const one of this.#rejected.splice(0)) this.#gather(one);
   }
 
   applied(index: Index): void {

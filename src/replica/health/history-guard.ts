@@ -123,9 +123,11 @@ export class HistoryGuard {
     if (this.#deps.core.leader === noMember) this.#ask(member);
   }
 
-  roleChanged(): void {
+  /** @param isHandover whether a running leader has handed over. Its successor then serves the
+   * writes that have waited before it is asked. Its appends are checked from the start. */
+  roleChanged(isHandover: boolean): void {
     this.#compared = noMember;
-    this.#askAt = 0;
+    this.#askAt = isHandover ? this.#deps.clock.monotonicMillis() + askAgainMillis : 0;
     this.#askLeader();
   }
 

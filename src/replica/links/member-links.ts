@@ -51,11 +51,12 @@ export class MemberLinks implements ForwardPort {
     this.#deps = deps;
   }
 
-  /** Sends a message of Raft; false when there is no link to its receiver now. */
-  send(message: Message): boolean {
+  /** Sends a message of Raft; false when there is no link to its receiver now.
+   * @param followsEntries whether the message must not overtake earlier appends */
+  send(message: Message, followsEntries = false): boolean {
     const peer = this.#deps.peers.peerOf(message.to);
     if (peer === undefined) return false;
-    const channel = message.type === 'append' ? 'entries' : 'consensus';
+    const channel = message.type === 'append' || followsEntries ? 'entries' : 'consensus';
     return this.#deps.transport.send(peer, channel, [encodeMessage(message)]);
   }
 

@@ -200,7 +200,11 @@ export class SimServer {
 
   /** Asks the clients to move, as running-server.ts does before a stop in order. */
   askClientsToLeave(): void {
-    this.#deps.process.after(0, () => this.#fronts.map((front) => front.askToLeave?.()));
+    this.#deps.process.after(0, () => void this.#askFronts());
+  }
+
+  #askFronts(): Promise<unknown> {
+    return Promise.all(this.#fronts.map((front) => front.askToLeave?.()));
   }
 
   /** Hands over as for a stop, but keeps running. */
@@ -332,7 +336,7 @@ export class SimServer {
           this.#deps.events.removed();
           this.stop();
         },
-        askClientsToLeave: () => this.askClientsToLeave(),
+        askClientsToLeave: () => this.#askFronts(),
         copyDetected: (_peer, { reason }) => this.#fail(reason),
         distrusted: (reason) => this.#distrusted(node, reason),
         fatal: (reason) => this.#fail(reason),

@@ -83,6 +83,9 @@ test('it follows the member that it removed', () =>
     const [standby] = cluster.grow(1, 'any') as [SimHost];
     cluster.pass(8000);
     const former = cluster.leader;
+    // The leader would first ask a member that it hears to move its clients, and get no answer.
+    cluster.world.network.block(standby.number, former.number);
+    cluster.pass(1000);
     abandon(cluster, (replica) => {
       replica.operate({ type: 'removeMember', name: standby.name, force: true }, () => {});
     });

@@ -258,7 +258,7 @@ export class FakeServer {
         return;
       case 'send':
         this.#held.push({
-          need: effect.after === 'now' ? 0 : this.#issued,
+          need: effect.after === 'persisted' ? this.#issued : 0,
           message: effect.message,
         });
         this.#release();

@@ -50,7 +50,7 @@ const faults: Readonly<Record<string, (state: CoreState) => unknown>> = {
     assertSafeChange(set({ commit: 3 })(state), joint);
   },
   'voters change only by joint consensus': (state) => assertSafeChange(state, leaveJoint(joint)),
-  'only a voter is asked to campaign': (state) => sendTimeoutNow(state, 4),
+  'only a voter is asked to campaign': (state) => sendTimeoutNow(state, 4, 'now'),
   'nothing is promised before it is on disk': (state) => {
     state.sendNow({ ...toPeer, type: 'voteReply', preVote: false, granted: true });
   },

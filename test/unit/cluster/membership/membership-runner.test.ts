@@ -275,7 +275,7 @@ test('a transfer that fails is tried again with growing rests, at once in a new 
     assert.is(stage.runner.isHandingOver, tries.length <= 3, 'followers get what there is here');
     stage.failTransfer();
   }
-  assert.equal(tries, [0, 0.6, 1.7, 3.8, 7.9, 16, 32.1, 62.2, 92.3]);
+  assert.equal(tries, [0, 0.5, 1.5, 3.5, 7.5, 15.5, 31.5, 61.5, 91.5]);
   assert.is(stage.proposed.length, 1, 'the history has it once');
   stage.runner.roleChanged(false, 3, 2);
   assert.not(stage.runner.isHandingOver);

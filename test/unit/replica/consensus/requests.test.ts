@@ -25,6 +25,8 @@ class Stage {
   readonly clock = new FakeClock();
   readonly proposals: Proposal[] = [];
   readonly forwarded: number[] = [];
+  /** The number of each forwarded command, and its receiver. */
+  readonly sent: string[] = [];
   readonly answers: string[] = [];
   /** What the core was told to be committed. */
   readonly committed: (readonly [number, number])[] = [];
@@ -48,9 +50,12 @@ class Stage {
       clock: this.clock,
       refs: new Refs(new Rng(1)),
       port: {
-        forward: (_to, { ref }) => {
-          if (this.hasLink) this.forwarded.push(ref);
-          return this.hasLink;
+        forward: (to, message) => {
+          if (!this.hasLink || message.type !== 'execute') return false;
+          this.forwarded.push(message.ref);
+          const sent = decodeCommand(message.command);
+          if (sent.op === 'closeSession') this.sent.push(`${sent.session} to ${to}`);
+          return true;
         },
         leaderHint: () => undefined,
         noLeader: () => ({ code: 'NO_LEADER', message: 'a majority is missing' }),
@@ -58,13 +63,30 @@ class Stage {
       gate: (bytes) => (this.gated && this.isGated(decodeCommand(bytes)) ? this.gated : null),
       quota: () => this.quota,
       reach: () => this.reach,
+      electionMillis: () => 600,
     });
   }
 
-  execute(): void {
-    this.requests.execute(command, (outcome: Outcome<Reply>) => {
+  execute(bytes = command): void {
+    this.requests.execute(bytes, (outcome: Outcome<Reply>) => {
       this.answers.push(outcome.ok ? outcome.value.kind : outcome.error.code);
     });
+  }
+
+  /** Executes commands that `sent` shows by these numbers. */
+  executeNumbered(...numbers: number[]): void {
+    for (const session of numbers) this.execute(encodeCommand({ op: 'closeSession', session }));
+  }
+
+  /** Member 2 refuses the forwarded request at this position. */
+  refuse(at: number): void {
+    const error = { code: 'NOT_LEADER', message: '' } as const;
+    this.requests.answered(2, { type: 'notExecuted', ref: this.forwarded[at]!, error });
+  }
+
+  pass(millis: number): void {
+    this.clock.pass(millis);
+    this.requests.ticked();
   }
 }
 
@@ -107,7 +129,7 @@ test('the first command of a new leader comes before those that waited for it', 
   const stage = new Stage();
   stage.execute();
   const first = encodeCommand({ op: 'raiseVersion', version: 2 });
-  stage.requests.leaderChanged(1, () => stage.requests.execute(first, () => {}));
+  stage.requests.leaderChanged(1, false, () => stage.requests.execute(first, () => {}));
   assert.equal(
     stage.proposals.map(({ data }) => data),
     [first, command],
@@ -177,7 +199,7 @@ test('a command waits through a transfer without reserved memory, and is then fo
   stage.execute();
   const transferring = { type: 'rejected', code: 'NOT_LEADER', message: '', leader: 1 } as const;
   for (let tick = 1; tick <= 3; tick++) {
-    if (tick > 1) stage.requests.ticked();
+    if (tick > 1) stage.pass(150);
     stage.requests.rejected({ ...transferring, ref: stage.proposals[tick]!.ref });
     assert.equal([releases, stage.answers], [tick, []]);
   }
@@ -234,6 +256,83 @@ test('trap 42: what was passed on is uncertain when the link breaks, and never r
   });
   assert.is(stage.answers.length, 1);
   assert.is(stage.forwarded.length, 1);
+});
+
+/** A follower that has sent the writes 1 to 3 to its leader, member 2. */
+function withThreeSent(): Stage {
+  const stage = new Stage();
+  stage.requests.leaderChanged(2);
+  stage.executeNumbered(1, 2, 3);
+  stage.sent.length = 0;
+  return stage;
+}
+
+test('the successor gets the writes in order, once the last one has come back', () => {
+  const stage = withThreeSent();
+  stage.refuse(1);
+  stage.executeNumbered(4);
+  stage.requests.leaderChanged(3, true);
+  stage.executeNumbered(5);
+  assert.equal(stage.sent, []);
+  stage.refuse(2);
+  assert.equal(stage.sent, ['2 to 3', '3 to 3', '4 to 3', '5 to 3']);
+  stage.requests.appliedUpTo(9);
+  const ref = stage.forwarded[0]!;
+  stage.requests.answered(2, { type: 'executed', ref, index: 9, term: 2, reply });
+  assert.equal(stage.answers, ['closed'], 'the former leader answers what is in its log');
+});
+
+test('a leader whose transfer has failed gets the writes again, in order', () => {
+  const stage = withThreeSent();
+  stage.refuse(1);
+  stage.executeNumbered(4);
+  stage.pass(150);
+  assert.equal(stage.sent, [], 'write 3 may still come back');
+  stage.refuse(2);
+  stage.pass(10);
+  assert.equal([stage.sent, stage.answers], [['2 to 2', '3 to 2', '4 to 2'], []]);
+});
+
+test('a former leader is waited for only after a handover, and for one election timeout', () => {
+  const failed = ['LEADER_CHANGED', 'LEADER_CHANGED', 'LEADER_CHANGED'];
+  const lost = withThreeSent();
+  lost.requests.leaderChanged(3, false);
+  lost.executeNumbered(4);
+  assert.equal([lost.answers, lost.sent], [failed, ['4 to 3']]);
+  const silent = withThreeSent();
+  silent.requests.leaderChanged(3, true);
+  silent.executeNumbered(4);
+  silent.pass(599);
+  assert.equal([silent.answers, silent.sent], [[], []]);
+  silent.pass(1);
+  assert.equal([silent.answers, silent.sent], [failed, ['4 to 3']]);
+});
+
+// [what happens to a leader that has handed over, the answer to the request in its log]
+const leftInLog: [string, (stage: Stage) => void, string][] = [
+  ['applies it', ({ requests }) => requests.applied(entry(9, 2, 'x'), reply), 'closed'],
+  ['hears nothing more', (stage) => stage.pass(600), 'LEADER_CHANGED'],
+  ['leads again', ({ requests }) => requests.leaderChanged(1, true), 'LEADER_CHANGED'],
+  ['stops', ({ requests }) => requests.stop({ code: 'STOPPING', message: '' }), 'LEADER_CHANGED'],
+];
+
+for (const [what, happen, answer] of leftInLog) {
+  test(`after a handover, a request in the log is answered when the server ${what}`, () => {
+    const stage = inLog();
+    stage.requests.leaderChanged(0, true);
+    stage.requests.leaderChanged(2, true);
+    assert.equal(stage.answers, []);
+    happen(stage);
+    assert.equal([stage.answers, stage.requests.waiting], [[answer], 0]);
+  });
+}
+
+test('writes that are held for a successor count, and stay within their limit', () => {
+  const stage = withThreeSent();
+  stage.refuse(0);
+  for (let i = 0; i < 17; i++) stage.execute(new Uint8Array(1024 * 1024 - 100));
+  assert.equal([stage.answers, stage.requests.waiting], [['NO_LEADER'], 19]);
+  assert.is(stage.requests.usages()[1]?.overflows, 1);
 });
 
 test('what nobody took waits for a leader, and goes there once', () => {
