@@ -108,9 +108,8 @@ export class ServerChoice implements Receiver {
   #isAskedToLeave = false;
   /** Whether the server in use has said that it is about to stop. */
   #isStopping = false;
-  /** The server that the client has just left because it stops. It may lead for a moment longer,
-   * and the client must not return for that. Null from the next server's second status on. */
-  #stoppingMember: number | null = null;
+  /** Whether the client has left its last server because that is about to stop. */
+  #hasLeftStopping = false;
   #pause: Timer | null = null;
   #seeking: AbortController | null = null;
   /** When and why this class moved the client to the server in use; null: it did not. */
@@ -131,11 +130,14 @@ export class ServerChoice implements Receiver {
     return (this.#status?.self.leaderless?.millis ?? 0) >= leaderlessMillisMin;
   }
 
-  /** Called when a new stream is open: asks the new server for its status at once. */
+  /** Called when a new stream is open: asks the new server for its status, usually at once. */
   opened(): void {
     this.#probeId = 0;
     this.#roundTripMillis = this.#deps.link.connectMillis;
-    this.#ask();
+    // A server that stops may lead for a moment longer. A status from that time would send the
+    // client back there, and would delay the writes that have waited for the move.
+    if (this.#hasLeftStopping && !this.#deps.carriesMessages) this.#isOutdated = true;
+    else this.#ask();
   }
 
   /**
@@ -144,7 +146,7 @@ export class ServerChoice implements Receiver {
    */
   closed(isMove: boolean): void {
     const [adopted, isForced] = [this.#adopted, !isMove || this.#isAskedToLeave];
-    this.#stoppingMember = this.#isStopping ? (this.#status?.self.memberId ?? null) : null;
+    this.#hasLeftStopping = isMove && this.#isStopping;
     this.#adopted = null;
     this.#isAskedToLeave = false;
     this.#isStopping = false;
@@ -203,7 +205,6 @@ export class ServerChoice implements Receiver {
     const { targets, clock, link } = this.#deps;
     this.#answerMillis = clock.monotonicMillis() - this.#askedMillis;
     this.#roundTripMillis = Math.min(this.#roundTripMillis, this.#answerMillis);
-    if (this.#status !== null) this.#stoppingMember = null;
     this.#status = status;
     const { self, leader } = status;
     // A program must learn soon that its server is cut off, however many clients that has.
@@ -290,7 +291,6 @@ export class ServerChoice implements Receiver {
     if (goal === 'away') return this.#mustGo ? others.filter(isFit) : [];
     if (goal === 'leader') {
       const leader = this.#settings.preferLeader ? status.leader?.memberId : null;
-      if (leader === this.#stoppingMember) return [];
       return others.filter(({ memberId, drained }) => memberId === leader && !drained);
     }
     return this.#isFar ? others.filter(isFit) : [];
