@@ -86,7 +86,12 @@ import type {
   WhileLeadingOptions,
   WhileLockedOptions,
 } from './types/calls.ts';
-import type { EntitiesOptions, EntityCallOptions, EntityMethods } from './types/entity-shapes.ts';
+import type {
+  EntitiesOptions,
+  EntityCallOptions,
+  EntityMethods,
+  SendOptions,
+} from './types/entity-shapes.ts';
 import type {
   ConsumeOptions,
   DeadLetterOptions,
@@ -485,6 +490,7 @@ export const takes = {
         unload: v.optional(callback<NonNullable<Hosting['unload']>>()),
         idleMillis: v.optional(duration, 60_000),
         ttlMillis: v.optional(ttl, 3000),
+        runMillisMax: v.optional(duration, 300_000),
         resultBytesMax: v.optional(count, 256 * 1024 * 1024),
         onError: repeating.onError,
       }),
@@ -542,6 +548,13 @@ export const leadershipTakes = { proclaim: call({ value: bytes, options: callOpt
 /** The functions that check and parse the arguments of the methods of `Shards`. */
 export const shardsTakes = call({ key: bytes, options: callOptions });
 
+/** The delay of an alarm or a send, milliseconds. A time in the past means now. */
+const entityDelay = v.pipe(
+  v.number('a number'),
+  v.maxValue(1e12, 'a delay of at most 30 years'),
+  v.transform((millis) => Math.max(0, millis)),
+);
+
 /** The functions that check and parse the arguments of entities, and of their storage. */
 export const entityTakes = call({
   id: line(1, 255),
@@ -549,10 +562,13 @@ export const entityTakes = call({
     ...limits,
     ...once,
     timeoutMillis: v.optional(v.pipe(duration, v.maxValue(3_600_000, 'an hour at most')), 30_000),
+    commitAlone: v.optional(flag, false),
   }),
+  sendOptions: optionsOf<SendOptions>()({ delayMillis: v.optional(entityDelay, 0) }),
+  actions,
   key: line(1, 255),
   prefix: v.optional(line(0, 255), ''),
-  delayMillis: v.nullable(v.pipe(waitLimit, v.maxValue(1e12, 'a delay of at most 30 years'))),
+  delayMillis: v.nullable(entityDelay),
 });
 
 /** The functions that check and parse the arguments of the methods of `StateMachine`. */

@@ -4,6 +4,7 @@
  * client needs a timer of its own.
  */
 
+import { hash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
 import { hasCode, QuorateError } from '../base/errors.ts';
 import { progressBytes } from '../base/limits.ts';
@@ -166,9 +167,18 @@ export class ClientCore implements Ticked {
     return this.server?.program.name ?? (this.settings.join && this.program.name);
   }
 
+  /** Makes an id that no other client makes: 16 letters, digits, `_` and `-`. */
+  uniqueId(): string {
+    return hash('sha256', this.#token(), 'base64url').slice(0, 16);
+  }
+
+  readonly #token = (): string =>
+    this.#deps.token?.() ?? `${this.rng.uint32()} ${this.rng.uint32()}`;
+
   #newProgram(): Program {
     const { settings, clock, rng, binding } = this;
-    const { dialer, login, token = () => `${rng.uint32()} ${rng.uint32()}` } = this.#deps;
+    const { dialer, login } = this.#deps;
+    const token = this.#token;
     const { label = hostLabel(this.processName), tags = {} } = settings.join ?? {};
     const targets = new Targets([...settings.targets, this.link.address], settings.inOrder, rng);
     const onRefusal = settings.onRefusal ?? this.#deps.onRefusal;

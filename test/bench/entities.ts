@@ -27,6 +27,11 @@ interface HostCalls {
   stop: { ask: null; give: undefined };
 }
 
+type Methods = {
+  add(state: unknown, amount: number): number;
+  transfer(state: unknown, to: string): void;
+};
+
 /** One set of counters, with its hosts. */
 class Counters implements AsyncDisposable {
   readonly hosts: CalledProcess<HostCalls>[] = [];
@@ -35,13 +40,15 @@ class Counters implements AsyncDisposable {
 
   constructor(client: Client, targets: readonly string[], name: string) {
     this.#start = { targets, name };
-    this.#entities = client.entities<unknown, { add(state: unknown, amount: number): number }>(
-      name,
-    );
+    this.#entities = client.entities<unknown, Methods>(name);
   }
 
   add(id: number): Promise<number> {
     return this.#entities.get(String(id)).add(1);
+  }
+
+  transfer(from: number, to: number): Promise<void> {
+    return this.#entities.get(String(from)).transfer(String(to));
   }
 
   async grow(count = 1): Promise<void> {
@@ -98,20 +105,22 @@ async function during(counters: Counters, what: string, change: () => Promise<vo
   show('the longest wait, ms', seen.longest);
 }
 
-/** Keeps 256 calls outstanding while `goesOn`. @returns calls per second */
-async function rate(call: (number: number) => Promise<unknown>, goesOn: (made: number) => boolean) {
+type Call = (number: number) => Promise<unknown>;
+
+/** Keeps calls outstanding while `goesOn`. @returns calls per second */
+async function rate(call: Call, goesOn: (made: number) => boolean, outstanding = 256) {
   const began = performance.now();
   let made = 0;
   const loop = async () => {
     while (goesOn(made)) await call(made++);
   };
-  await Promise.all(Array.from({ length: 256 }, loop));
+  await Promise.all(Array.from({ length: outstanding }, loop));
   return (1000 * made) / (performance.now() - began);
 }
 
-function timedRate(call: (number: number) => Promise<unknown>): Promise<number> {
+function timedRate(call: Call, outstanding?: number): Promise<number> {
   const endsAt = performance.now() + 1000 * seconds;
-  return rate(call, () => performance.now() < endsAt);
+  return rate(call, () => performance.now() < endsAt, outstanding);
 }
 
 await withServers(['--expect', '3'], async (servers) => {
@@ -152,10 +161,16 @@ await withServers(['--expect', '3'], async (servers) => {
     const add = (number: number) => counters.add(number % 2000);
     const plain = (number: number) =>
       client.txn({ do: [{ put: `plain/${number % 2000}`, value: String(number) }] });
-    for (const warmUp of [plain, add]) await timedRate(warmUp);
+    const transfer = (number: number) => counters.transfer(number % 2000, (number + 1000) % 2000);
+    for (const warmUp of [plain, add, transfer]) await timedRate(warmUp);
     console.log('256 outstanding writes on 2,000 keys, per second');
     show('plain transactions', await timedRate(plain));
     show('calls of entities', await timedRate(add));
+    show('transfers between two entities', await timedRate(transfer));
+    console.log('calls of one entity, per second');
+    for (const outstanding of [1, 64]) {
+      show(`${outstanding} outstanding`, await timedRate(() => counters.add(0), outstanding));
+    }
   }
   for (const size of parts.includes('many') ? [Math.ceil(most / 10), most] : []) {
     await using counters = new Counters(client, targets, `many-${size}`);

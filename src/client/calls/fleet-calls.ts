@@ -5,6 +5,7 @@
 
 import { takes } from '../arguments.ts';
 import { EntitySet } from '../entities/entity-set.ts';
+import { SharedSets } from '../entities/shared-sets.ts';
 import { ReplicatedState } from '../machine/replicated-state.ts';
 import { ShardSet } from '../shards/shard-set.ts';
 import type { FleetDeps } from '../support/fleet.ts';
@@ -28,18 +29,21 @@ export class FleetCalls {
   readonly #caller: Caller;
   readonly #deps: FleetDeps & Parts;
   readonly #running: Set<Running>;
+  readonly #sharedSets: SharedSets;
 
   /** @param running what the client stops before it closes @internal */
   constructor(caller: Caller, parts: Parts, running: Set<Running>) {
     this.#caller = caller;
     this.#deps = { ...parts, core: caller.core };
     this.#running = running;
+    const open = (name: string) => this.#keep(new EntitySet(name, undefined, this.#deps));
+    this.#sharedSets = new SharedSets(caller.core.clock, open);
   }
 
   /**
    * Hosts and calls entities, such as carts or documents. Each lives in one of the programs that
-   * make this call with the same name, and runs its methods one at a time. What a call writes to
-   * the entity's storage takes effect exactly once, also through crashes and deploys.
+   * make this call with the same name, and runs its methods one at a time. A call and the
+   * calls that it awaits are stored together, exactly once, also through crashes and deploys.
    * @typeParam State what `load` returns
    * @typeParam Methods the type of `methods`
    * @param name 1 to 200 bytes, without `//` and without `/` at the end
@@ -66,9 +70,11 @@ export class FleetCalls {
   ): Entities<Methods> {
     const [checked, hosted] = [takes.entities.name(name), takes.entities.options(options as never)];
     this.#caller.begin();
-    return this.#keep(
-      new EntitySet(checked, hosted, this.#deps),
-    ) as Entities<unknown> as Entities<Methods>;
+    const set =
+      hosted === undefined
+        ? this.#sharedSets.use(checked)
+        : this.#keep(new EntitySet(checked, hosted, this.#deps));
+    return set as Entities<unknown> as Entities<Methods>;
   }
 
   /**

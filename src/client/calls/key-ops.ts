@@ -161,8 +161,12 @@ function fenceOf(fencingKey: Uint8Array, token: number): Writable<v1.Fence> {
 /** A time to live, milliseconds. */
 export const ttl = wholeFrom(1, leaseTtlMillisMax);
 
-/** A delay, milliseconds. */
-export const delay = wholeFrom(0, leaseTtlMillisMax);
+/** A delay, milliseconds. A time in the past means now, because a delay is often the difference of
+ * two times. */
+export const delay = v.pipe(
+  wholeFrom(-counterMax, leaseTtlMillisMax),
+  v.transform((millis) => Math.max(0, millis)),
+);
 
 /** The schema of the optional key of a stream's record, which names the entity it belongs to. */
 export const recordKey = line(1, recordKeyBytesMax);

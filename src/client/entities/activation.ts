@@ -1,389 +1,209 @@
 /**
- * One entity in its owner's memory. It runs its calls and alarms one after another, and stores the
- * writes of each together with its result, in one transaction under the shard's fence.
+ * One entity in its owner's memory: its storage, the state that `load` has built, and its current
+ * run. outermost.ts and nested.ts decide what becomes of a run's writes.
  *
- * Invariants: no turn sees a change that is not stored. No caller gets a result or an error before
- * the cluster has confirmed the fence, by that transaction or by a read after the method.
+ * Invariant: the state never outlives a write that it has seen and that is undone. It is dropped
+ * after a run that has failed, and with the storage after a commit that has failed.
  */
 
-import { Backoff } from '../../base/backoff.ts';
-import type { Timer } from '../../base/clock.ts';
-import { hasCode, invalidInput, QuorateError } from '../../base/errors.ts';
-import { oneLine } from '../../base/text/one-line.ts';
-import { entityTakes, type takes } from '../arguments.ts';
-import { isTemporary } from '../calls/holding-loop.ts';
+import { QuorateError } from '../../base/errors.ts';
 import { type Failure, failureOf } from '../fleet/handlers.ts';
-import { failureError } from '../fleet/sends.ts';
-import type { FleetDeps } from '../support/fleet.ts';
-import { decodeValue, encodeValue } from '../support/structured.ts';
-import type { EntityContext } from '../types/entity-shapes.ts';
-import type { KeyAction } from '../types/key-shapes.ts';
-import type { ShardLock } from '../types/shard-shapes.ts';
-import {
-  encoded,
-  moving,
-  type Names,
-  notHere,
-  type Outcome,
-  type Received,
-  type Request,
-} from './protocol.ts';
-import type { ResultLeases } from './result-leases.ts';
+import { contextOf, contextOfLoad } from './context.ts';
+import { EntityLock } from './entity-lock.ts';
+import type { HostDeps } from './host-deps.ts';
+import { OutputGate } from './output-gate.ts';
+import type { OwnedShard } from './owned-shard.ts';
+import { notHere, type Outcome, type Transaction } from './protocol.ts';
+import { Run, type RunEnd, type Scene, type Task } from './run.ts';
 import { Storage } from './storage.ts';
-import { currentTurn, Turn } from './turn.ts';
 
-/** Most callers that may wait for one entity. */
-const callersMax = 1000;
+/** A run that makes others wait for this long is reported, milliseconds: the default time limit of
+ * a call. */
+const slowMillis = 30_000;
 
-/** The pause before an alarm that has thrown runs again doubles between these bounds,
- * milliseconds. */
-const alarmBackoff = new Backoff(1000, 300_000);
-
-/** How long the calls of an alarm are remembered, milliseconds: beyond the longest such pause. */
-const alarmKeepMillis = 480_000;
-
-/** The checked options of a program that hosts entities. */
-export type Definition = NonNullable<ReturnType<typeof takes.entities.options>>;
-
-/** What all entities of a host share. */
-export interface HostDeps extends FleetDeps {
-  readonly names: Names;
-  readonly definition: Definition;
-  readonly results: ResultLeases;
-  readonly report: (error: unknown) => void;
-}
-
-/** One ownership of the shard of an entity. */
-export interface Home {
-  readonly shard: number;
-  readonly lock: ShardLock;
-  /** Aborted when the shard is to move. */
-  readonly stopping: AbortSignal;
-  readonly entities: Map<string, Activation>;
-  alarmSet(at: number): void;
-  /** Called with 1 when work begins that the shard must not move before, and with -1 after it. */
-  working(change: 1 | -1): void;
-}
-
-/** A call that has no outcome yet, with its latest attempt. */
-interface Job {
-  request: Received;
-  answer: (outcome: Outcome) => void;
-  /** Whether its method has begun, so that it cannot be refused any more. */
-  hasBegun?: true;
-  timer?: Timer;
-}
-
-/** What a turn runs, and for which call. */
-interface Work<Result> {
-  readonly call: string;
-  readonly keepMillis: number;
-  /** Missing for an alarm. */
-  readonly job?: Job;
-  readonly run: (state: never, context: EntityContext) => Promise<Result>;
+/** How a run has ended, before anything is stored. */
+export interface Ended {
+  readonly run: Run;
+  readonly outcome: Outcome;
+  /** What the program has thrown. */
+  readonly thrown?: unknown;
+  /** Set if the task was held back, because it has crashed hosts: the key of its mark. */
+  readonly mark?: string;
 }
 
 /** One entity in memory. */
 export class Activation {
-  readonly #id: string;
-  readonly #home: Home;
-  readonly #deps: HostDeps;
-  /** The calls without an outcome, by caller and number. */
-  readonly #jobs = new Map<string, Job>();
-  #last: Promise<unknown> = Promise.resolve();
-  #queued = 0;
-  #storage: Storage | null = null;
-  #loaded: { readonly state: never } | null = null;
-  #turn: Turn | null = null;
+  readonly id: string;
+  readonly shard: OwnedShard;
+  readonly deps: HostDeps;
+  readonly lock = new EntityLock();
+  /** Functions that say what waits for the entity, as in `waiting` of a request. */
+  readonly waiters = new Set<() => readonly string[]>();
+  run: Run | null = null;
+  /** Resolves when `run` has ended. */
+  runEnded: Promise<unknown> = Promise.resolve();
   /** Whether any call has come. Otherwise only an alarm has loaded the entity, and it leaves. */
-  #wasCalled = false;
-  #idleTimer: Timer | undefined;
+  wasCalled = false;
+  readonly #leave: () => void;
+  #scene: Scene | null = null;
+  #loaded: { readonly state: never } | null = null;
+  #reported: Run | null = null;
+  #work = 0;
+  #idleSince = 0;
+  #isWatchingIdleness = false;
 
-  constructor(id: string, home: Home, deps: HostDeps) {
-    this.#id = id;
-    this.#home = home;
-    this.#deps = deps;
+  /** @param leave called when the entity is idle, and must be forgotten */
+  constructor(id: string, shard: OwnedShard, deps: HostDeps, leave: () => void) {
+    this.id = id;
+    this.shard = shard;
+    this.deps = deps;
+    this.#leave = leave;
   }
 
-  /** Puts a call in line. A repeat takes the place of its former attempt. */
-  call(request: Received, answer: (outcome: Outcome) => void): void {
-    const key = `${request.caller} ${request.call}`;
-    const job = this.#jobs.get(key);
-    if (this.#turn !== null && !job?.hasBegun && request.waiting.includes(this.#turn.id)) {
-      // The caller learns that its call has failed, so an attempt in line must never run.
-      this.#jobs.delete(key);
-      job?.answer(notHere);
-      const message = `the call would wait for itself: ${this.#subject} waits for its caller`;
-      void this.#refuse(request, { code: 'CONFLICT', message }).then(answer);
-    } else if (job !== undefined) {
-      job.answer(notHere);
-      Object.assign(job, { request, answer });
-    } else if (this.#jobs.size >= callersMax) {
-      answer({ again: { code: 'OVERLOADED', message: `${callersMax} callers wait already` } });
-    } else void this.#serve(key, { request, answer });
+  get subject(): string {
+    return this.deps.names.subject(this.id);
   }
 
-  /** Runs the alarm whose key in the index has this time. */
-  ring(at: number): Promise<void> {
-    return this.#inLine(async () => {
-      const { names, definition, core, report } = this.#deps;
-      if (this.#home.stopping.aborted) return;
-      const storage = await this.#read();
-      const { alarm } = storage;
-      // If someone has deleted the entity's keys, the key in the index would be found for ever.
-      if (alarm?.at !== at)
-        return this.#commit([{ delete: names.alarm(this.#home.shard, at, this.#id) }]);
-      storage.replaceAlarm(undefined);
-      const run = async (state: never, context: EntityContext) => {
-        if (definition.alarm === undefined) throw noAlarm();
-        await definition.alarm(state, context);
-      };
-      const end = await this.#run(storage, { call: alarm.id, keepMillis: alarmKeepMillis, run });
-      if (end === null) return;
-      if ('thrown' in end) {
-        const error = failureError(failureOf(`the alarm of ${this.#subject}`, end.thrown));
-        report(Object.assign(error, { cause: end.thrown }));
-        const failures = alarm.failures + 1;
-        const later = Math.ceil(core.clock.wallMillis() + alarmBackoff.after(failures));
-        storage.replaceAlarm({ at: later, id: alarm.id, failures });
-      }
-      await this.#commit(storage.takeChanges());
-    });
+  get isLoaded(): boolean {
+    return this.#loaded !== null;
   }
 
-  /** Removes the entity from memory. It must have no work. */
-  leave(): void {
-    this.#idleTimer?.cancel();
-    this.#home.entities.delete(this.#id);
-    this.#unload();
+  get waiting(): string[] {
+    return [...this.waiters].flatMap((waiter) => waiter());
   }
 
-  get #subject(): string {
-    return `"${this.#id}" of "${this.#deps.names.name}"`;
+  /** Keeps the entity in memory, and its shard here, until the result is disposed of. */
+  keep(): Disposable {
+    this.#work += 1;
+    this.shard.working(1);
+    return this.#kept;
   }
 
-  async #serve(key: string, job: Job): Promise<void> {
-    this.#wasCalled = true;
-    this.#jobs.set(key, job);
-    const isWanted = () => this.#jobs.get(key) === job && this.#mayBegin(job.request);
-    let outcome: Outcome;
-    if (this.#queued > 0) this.#dropWhenLate(key, job);
-    this.#home.working(1);
-    try {
-      const end = await this.#inLine(() => this.#execute(job, isWanted));
-      outcome = end.outcome;
-      // The next turn need not wait for this read.
-      if (!end.isConfirmed) await this.#asOwner([]);
-    } catch (error) {
-      outcome = this.#outcomeOf(error, job.request);
-    }
-    job.timer?.cancel();
-    if (this.#jobs.get(key) === job) this.#jobs.delete(key);
-    job.answer(outcome);
-    this.#home.working(-1);
+  /** Reads the storage, unless it is in memory. The caller must have the lock. */
+  async open(): Promise<Scene> {
+    if (this.#scene?.gate.isBroken) this.drop();
+    this.#scene ??= await this.#read();
+    return this.#scene;
   }
 
-  /** Ends a waiting call once it may no longer begin. Behind a method that hangs, such calls would
-   * fill the memory for the messages of all entities. */
-  #dropWhenLate(key: string, job: Job): void {
-    const { clock } = this.#deps.core;
-    job.timer = clock.after(job.request.notAfter - clock.monotonicMillis() + 1, () => {
-      if (job.hasBegun || this.#jobs.get(key) !== job) return;
-      if (clock.monotonicMillis() <= job.request.notAfter) return this.#dropWhenLate(key, job);
-      this.#jobs.delete(key);
-      job.request = { ...job.request, argument: new Uint8Array() };
-      job.answer(notHere);
-    });
-  }
-
-  /** A moving shard still serves the calls that a moving shard waits for. Otherwise an entity that
-   * calls its neighbour would keep both from moving. */
-  #mayBegin({ notAfter, waiting }: Request): boolean {
-    const { lock, stopping } = this.#home;
-    if (lock.remainingMillis === 0 || this.#deps.core.clock.monotonicMillis() > notAfter)
-      return false;
-    return !stopping.aborted || waiting.includes(moving);
-  }
-
-  async #execute(job: Job, isWanted: () => boolean) {
-    const { definition, names, results } = this.#deps;
-    const confirmed = (outcome: Outcome) => ({ outcome, isConfirmed: true });
-    if (!isWanted()) return confirmed(notHere);
-    const reads = [this.#read(), this.#remembered(job.request)] as const;
-    // A read that outlasted this turn could replace the storage after the next turn has written.
-    await Promise.allSettled(reads);
-    const [storage, known] = await Promise.all(reads);
-    if (known !== null) return confirmed(known);
-    if (!isWanted()) return confirmed(notHere);
-    const { method, argument, once, caller, call, keepMillis } = job.request;
-    const subject = `the method "${oneLine(method, 64)}" of ${this.#subject}`;
-    const own = definition.methods.get(method);
-    if (own === undefined) {
-      const message = `the owner of ${this.#subject} has no method "${oneLine(method, 64)}"`;
-      return confirmed({ failed: { code: 'NOT_FOUND', message } });
-    }
-    const run = async (state: never, context: EntityContext) =>
-      encoded(await own(state, decodeValue(argument) as never, context), 'the result');
-    job.hasBegun = true;
-    const end = await this.#run(storage, {
-      call: once ?? `${caller} ${call}`,
-      keepMillis,
-      job,
-      run,
-    });
-    if (end === null) return confirmed(notHere);
-    const outcome = 'thrown' in end ? { failed: failureOf(subject, end.thrown) } : end;
-    const changes = storage.takeChanges();
-    if (changes.length === 0 || 'thrown' in end) return { outcome, isConfirmed: false };
-    const value = encodeValue([call, end.result], 'the result');
-    const key = names.result(this.#id, once ?? caller);
-    await this.#commit(changes, results.remember(key, value, keepMillis));
-    return confirmed(outcome);
-  }
-
-  /** Runs the program's code. Its changes stay in the storage only if it has returned.
-   * @returns null if the turn must be repeated by the next owner */
-  async #run<Result>(storage: Storage, { call, keepMillis, job, run }: Work<Result>) {
-    const { definition, names, core } = this.#deps;
-    const { stopping, lock } = this.#home;
-    const waiting = () =>
-      [...this.#jobs.values()].flatMap((one) =>
-        one === job || !one.hasBegun ? one.request.waiting : [],
-      );
-    const address = names.data(this.#id);
-    const turn = new Turn({ address, call, keepMillis, stopping, lost: lock.signal, waiting });
-    const context: EntityContext = {
-      id: this.#id,
-      storage: storage.view,
-      signal: lock.signal,
-      user: job?.request.user ?? null,
-      get callId() {
-        return turn.callId;
-      },
-      setAlarm: (delayMillis) => {
-        const millis = entityTakes.delayMillis(delayMillis);
-        if (millis !== null && definition.alarm === undefined) throw noAlarm();
-        storage.setAlarm(millis === null ? null : Math.ceil(core.clock.wallMillis() + millis));
-      },
-    };
-    [this.#turn, storage.isOpen] = [turn, true];
-    const end = await currentTurn.run(turn, async () => {
-      try {
-        this.#loaded ??= { state: (await definition.load(context)) as never };
-        return { result: await run(this.#loaded.state, context) };
-      } catch (thrown) {
-        return { thrown };
-      }
-    });
-    [this.#turn, storage.isOpen, turn.isRunning] = [null, false, false];
-    const hasFailed = 'thrown' in end || turn.isCut;
+  /** Runs a task. Its writes stay in the storage only if the outcome is a result. The caller must
+   * have the lock. @param prepare may write to the draft before the program does */
+  async execute(
+    task: Task,
+    transaction: Transaction,
+    prepare?: (run: Run) => void,
+  ): Promise<Ended> {
+    const run = new Run(task, transaction, this.#scene as Scene);
+    const { suspects, names } = this.deps;
+    const mark = task.isSuspect ? names.running(this.id, run.callId) : null;
+    using marked = mark ? await suspects.mark(mark, this.shard.store, transaction.isSuspect) : null;
+    if (mark && marked === null) return { run, outcome: { failed: heldBack(run) }, mark };
+    if (this.shard.lock.signal.aborted) return { run, outcome: notHere };
+    prepare?.(run);
+    this.run = run;
+    const ending = run.execute(() => this.#invoke(run));
+    this.runEnded = ending;
+    const end = await ending;
+    this.run = null;
+    const outcome = this.#outcomeOf(run, end);
     // A method may have changed the state before it threw, even if it wrote nothing.
-    if (hasFailed || storage.wasCleared) this.#unload();
-    if (hasFailed) storage.undo();
-    return turn.isCut ? null : (end as { result: Result } | { thrown: unknown });
+    if (!('result' in outcome) || run.draft.wasCleared) this.unload();
+    if ('result' in outcome) return { run, outcome };
+    run.state = 'failed';
+    run.draft.undo();
+    run.branch?.undo();
+    return { run, outcome, thrown: 'thrown' in end ? end.thrown : undefined };
   }
 
-  async #read(): Promise<Storage> {
-    const { shard, lock } = this.#home;
-    const place = { names: this.#deps.names, shard, id: this.#id };
-    this.#storage ??= await Storage.read(this.#deps.keys, place, lock.signal);
-    return this.#storage;
+  /** Names the current run in `onError`, once, if it has made callers wait for long. */
+  reportSlowRun(): void {
+    const { run } = this;
+    if (run === null || run === this.#reported) return;
+    const millis = Math.round(this.deps.core.clock.monotonicMillis() - run.beganAt);
+    if (millis < slowMillis) return;
+    this.#reported = run;
+    const message = `${run.subject} has run for ${millis} ms, and other calls wait for it`;
+    this.deps.warn(new QuorateError('OVERLOADED', message));
   }
 
-  async #commit(changes: readonly KeyAction[], result?: Promise<KeyAction>): Promise<void> {
-    const alarm = this.#storage?.alarm;
-    try {
-      const actions = result === undefined ? changes : [...changes, await result];
-      await this.#asOwner(actions);
-    } catch (error) {
-      // The commit may still take effect. The client holds the next read back until that is known.
-      this.#storage = null;
-      this.#unload();
-      if (hasCode(error, 'LEASE_NOT_FOUND')) this.#deps.results.reset();
-      throw error;
-    } finally {
-      if (alarm !== undefined) this.#home.alarmSet(alarm.at);
-    }
-  }
-
-  /** The stored result of a call; null: it has none. */
-  async #remembered({
-    once,
-    caller,
-    call,
-    isInDoubt,
-    keepMillis,
-  }: Request): Promise<Outcome | null> {
-    if (once === null && !isInDoubt) return null;
-    const { names, results } = this.#deps;
-    const key = names.result(this.#id, once ?? caller);
-    const [read] = await this.#asOwner([{ range: key }]);
-    const [found] = read?.kind === 'range' ? read.keys : [];
-    if (found === undefined) return null;
-    const [stored, result] = decodeValue(found.value) as [number, Uint8Array];
-    // An alarm that keeps throwing repeats its calls without end, so each repeat extends the time.
-    if (once !== null && keepMillis === alarmKeepMillis) {
-      await this.#asOwner([await results.remember(key, found.value, keepMillis)]);
-    }
-    return once !== null || stored === call ? { result } : null;
-  }
-
-  /** Reads or writes, if the shard is still this program's. The lease would show that only by
-   * clocks. The option `fence` would nest the transaction, which then shares no log entry. */
-  async #asOwner(actions: readonly KeyAction[]) {
-    const { key, token, signal } = this.#home.lock;
-    const fenced = { if: [{ keys: key, createRevision: token }], do: actions };
-    const { succeeded, results } = await this.#deps.keys.txn(fenced, { signal });
-    if (succeeded) return results;
-    throw new QuorateError('FENCED', 'the entity has another owner');
-  }
-
-  /** Fails a call, unless an earlier attempt has been stored. */
-  #refuse(request: Request, failed: Failure): Promise<Outcome> {
-    return this.#remembered(request).then(
-      (known) => known ?? { failed },
-      (error) => this.#outcomeOf(error, request),
-    );
-  }
-
-  /** The outcome of an attempt whose read or commit has failed. */
-  #outcomeOf(error: unknown, { isInDoubt }: Request): Outcome {
-    const { code, message } = error as QuorateError;
-    if (code === 'PERMISSION_DENIED') this.#deps.report(error);
-    else if (error instanceof QuorateError && !this.#home.lock.signal.aborted) {
-      // Only a commit gets these errors, and a commit follows the search for an earlier result.
-      const isRefused = ['STATE_FULL', 'TOO_LARGE', 'TOO_MANY_OPS'].includes(code);
-      const isFinal = !isInDoubt && code !== 'COMPACTED' && !isTemporary(error);
-      if (isRefused || isFinal) return { failed: { code, message } };
-    }
-    return { again: { code: 'TIMEOUT', message: String(message) } };
-  }
-
-  #inLine<Result>(work: () => Promise<Result>): Promise<Result> {
-    if (this.#queued++ === 0) this.#home.working(1);
-    this.#idleTimer?.cancel();
-    const done = this.#last.then(work);
-    const next = (): void => {
-      if (--this.#queued > 0) return;
-      const { core, definition } = this.#deps;
-      if (!this.#wasCalled) this.leave();
-      else this.#idleTimer = core.clock.after(definition.idleMillis, () => this.leave());
-      this.#home.working(-1);
-    };
-    this.#last = done.then(next, next);
-    return done;
-  }
-
-  #unload(): void {
-    const { definition, report } = this.#deps;
+  /** Drops the state. The next run calls `load`. */
+  unload(): void {
     const loaded = this.#loaded;
     this.#loaded = null;
-    if (loaded !== null && definition.unload !== undefined) {
-      Promise.try(definition.unload, loaded.state).catch(report);
+    if (loaded !== null) this.#free(loaded.state);
+  }
+
+  /** Drops the state and the storage. The next run reads what the cluster has. */
+  drop(): void {
+    this.#scene = null;
+    this.unload();
+  }
+
+  readonly #kept: Disposable = {
+    [Symbol.dispose]: () => {
+      this.#work -= 1;
+      if (this.#work === 0) this.#becameIdle();
+      this.shard.working(-1);
+    },
+  };
+
+  #becameIdle(): void {
+    if (!this.wasCalled) return this.#leave();
+    this.#idleSince = this.deps.core.clock.monotonicMillis();
+    if (!this.#isWatchingIdleness) this.#leaveWhenIdle();
+  }
+
+  /** Uses one timer for many calls. */
+  #leaveWhenIdle(): void {
+    const { core, definition } = this.deps;
+    const leftMillis = this.#idleSince + definition.idleMillis - core.clock.monotonicMillis();
+    this.#isWatchingIdleness = this.#work === 0 && leftMillis > 0;
+    if (this.#isWatchingIdleness)
+      core.clock.after(Math.ceil(leftMillis), () => this.#leaveWhenIdle());
+    else if (this.#work === 0) this.#leave();
+  }
+
+  async #read(): Promise<Scene> {
+    const { deps, id } = this;
+    const { number, lock, stopping, store } = this.shard;
+    const place = { names: deps.names, shard: number, id };
+    return {
+      storage: await Storage.read(deps.keys, place, lock.signal),
+      gate: new OutputGate({ clock: deps.core.clock, store, results: deps.results }),
+      token: lock.token,
+      stopping,
+      lost: lock.signal,
+      waiting: () => this.waiting,
+      deps,
+    };
+  }
+
+  async #invoke(run: Run): Promise<Uint8Array> {
+    if (this.#loaded === null) {
+      const state = (await this.deps.definition.load(contextOfLoad(run))) as never;
+      // The next run may have loaded the entity already.
+      if (run.state !== 'running') this.#free(state);
+      run.assertRunning();
+      this.#loaded = { state };
     }
+    return run.task.invoke(this.#loaded.state, contextOf(run));
+  }
+
+  #outcomeOf(run: Run, end: RunEnd): Outcome {
+    const { branch } = run;
+    if (this.shard.lock.signal.aborted || branch?.isCut) return notHere;
+    if ('aborted' in end) return { failed: failureOf(run.subject, end.aborted) };
+    if (branch?.repeat) return { repeat: branch.repeat };
+    return 'thrown' in end ? { failed: failureOf(run.subject, end.thrown) } : end;
+  }
+
+  #free(state: never): void {
+    const { definition, report } = this.deps;
+    if (definition.unload !== undefined) Promise.try(definition.unload, state).catch(report);
   }
 }
 
-function noAlarm(): QuorateError {
-  return invalidInput('these entities have no function "alarm" in this program');
+function heldBack({ subject }: Run): Failure {
+  const why = 'two hosts have crashed or stalled while they ran it';
+  return { code: 'HANDLER_FAILED', message: `${subject} is held back, and stored nothing: ${why}` };
 }

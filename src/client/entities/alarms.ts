@@ -1,122 +1,76 @@
 /**
- * Finds the due alarms of one shard. It reads only the first keys of the shard's index, so the
- * number of alarms affects neither its memory nor the cost of a move.
- *
- * Invariant: the index has no key before `#from`, apart from those of ringing alarms. An alarm's
- * key is deleted only by the commit of its turn, so a crash makes it ring again.
+ * Runs the alarm of an entity. Its commit removes the alarm, unless the run has set the next one.
+ * An alarm that fails is moved to a later time.
  */
 
-import type { Timer } from '../../base/clock.ts';
-import { isTemporary } from '../calls/holding-loop.ts';
-import { until } from '../support/abort.ts';
-import type { HostDeps } from './activation.ts';
-import { shardCount } from './protocol.ts';
+import type { Activation } from './activation.ts';
+import { retryMillis } from './agenda.ts';
+import type { Change } from './changes.ts';
+import { noAlarm } from './context.ts';
+import type { Due } from './names.ts';
+import { amend, transact } from './outermost.ts';
+import { notHere } from './protocol.ts';
+import { type Alarm, Draft } from './storage.ts';
+import { noResult, postpone, timedTask } from './timed-tasks.ts';
 
-/** Most alarms of one shard that ring at once. */
-const ringingMax = 16;
+/** Runs the alarm that has this key in the index.
+ * @returns the pause before the next try, milliseconds; null: the key is gone */
+export async function ring(
+  entity: Activation,
+  due: Due,
+  isSuspect: (alarm: Alarm) => boolean,
+): Promise<number | null> {
+  const { deps, shard } = entity;
+  using _ = entity.keep();
+  let alarm: Alarm | undefined;
+  let wasSuspect: boolean | undefined;
+  const done = await transact(entity, {
+    ...timedTask,
+    title: 'the alarm',
+    mayBeRepeat: true,
+    get name() {
+      return alarm?.id ?? '';
+    },
+    get isSuspect() {
+      wasSuspect ??= alarm !== undefined && isSuspect(alarm);
+      return wasSuspect;
+    },
+    check({ storage }) {
+      if (!shard.isOpen) return notHere;
+      alarm = storage.alarm?.at === due.at ? storage.alarm : undefined;
+      return alarm === undefined ? { result: noResult } : null;
+    },
+    prepare: ({ draft }) => draft.setAlarm(undefined),
+    async invoke(state, context) {
+      if (deps.definition.alarm === undefined) throw noAlarm();
+      await deps.definition.alarm(state, context);
+      return noResult;
+    },
+    finish: () => ({}),
+  });
+  const outcome = await done.confirmed;
+  if ('result' in outcome && alarm === undefined) await removeFromIndex(entity, due);
+  if (!('failed' in outcome)) return 'result' in outcome ? null : retryMillis;
+  const { counts, at, changes } = postpone(entity, alarm ?? { failures: 0 }, done, outcome.failed);
+  if (alarm === undefined) return retryMillis;
+  await move(entity, { id: alarm.id, at, ...counts }, changes);
+  return null;
+}
 
-/** The longest sleep before an alarm, milliseconds. The wall clock may jump meanwhile. */
-const sleepMillisMax = 60_000;
+/** If someone has deleted the entity's keys, the key in the index would be found for ever. */
+function removeFromIndex(entity: Activation, { at, key }: Due): Promise<void> {
+  return amend(entity, ({ storage }) => (storage.alarm?.at === at ? [] : [{ key, value: null }]));
+}
 
-/** The pause after a read or a commit that failed, milliseconds. */
-const retryMillis = 1000;
-
-/** A new owner first reads the index after one to two times this, milliseconds. Shards move by the
- * dozen, and all their reads would delay the calls that have waited for the move. */
-const firstReadMillis = 300;
-
-const decoder = new TextDecoder();
-
-/** The alarms of one shard, for one ownership. */
-export class Alarms {
-  readonly #shard: number;
-  readonly #signal: AbortSignal;
-  readonly #deps: HostDeps;
-  readonly #ring: (id: string, at: number) => Promise<void>;
-  /** The entities whose alarms ring, with the earliest of their keys that a read has skipped. */
-  readonly #ringing = new Map<string, number>();
-  /** The earliest time that an alarm may have; Infinity: there is none. */
-  #from = 0;
-  /** The index is not read before this time. */
-  #readsAt: number;
-  #wake = (): void => {};
-
-  /** @param ring runs an alarm, and removes its key from the index unless it rejects */
-  constructor(
-    shard: number,
-    signal: AbortSignal,
-    deps: HostDeps,
-    ring: (id: string, at: number) => Promise<void>,
-  ) {
-    this.#shard = shard;
-    this.#signal = signal;
-    this.#deps = deps;
-    this.#ring = ring;
-    this.#readsAt = deps.core.clock.wallMillis() + firstReadMillis * (1 + shard / shardCount);
-  }
-
-  /** Call this when the index may have got a key with this time. */
-  expect(at: number): void {
-    if (at >= this.#from && at >= this.#readsAt) return;
-    this.#from = Math.min(at, this.#from);
-    this.#readsAt = Math.min(at, this.#readsAt);
-    this.#wake();
-  }
-
-  /** Rings alarms until the signal is aborted. */
-  async run(): Promise<void> {
-    while (!this.#signal.aborted) {
-      const leftMillis = Math.max(this.#from, this.#readsAt) - this.#deps.core.clock.wallMillis();
-      const isIdle = leftMillis === Number.POSITIVE_INFINITY || this.#ringing.size >= ringingMax;
-      if (isIdle) await this.#sleep(Number.POSITIVE_INFINITY);
-      else if (leftMillis > 0) await this.#sleep(Math.min(leftMillis, sleepMillisMax));
-      else await this.#read();
-    }
-  }
-
-  async #read(): Promise<void> {
-    const { keys, names, core } = this.#deps;
-    const [from, signal] = [this.#from, this.#signal];
-    // One key more than may ring, so that a full page always ends with a time to go on from.
-    const options = { limit: ringingMax + 1, keysOnly: true, signal };
-    this.#from = Number.POSITIVE_INFINITY;
-    try {
-      const found = await Array.fromAsync(
-        keys.rangeAll(names.alarmsFrom(this.#shard, from), options),
-        ({ key }) => names.parseAlarm(this.#shard, decoder.decode(key)),
-      );
-      for (const { at, id } of found) {
-        const isDue = at <= core.clock.wallMillis();
-        if (!isDue || this.#ringing.size >= ringingMax) return this.expect(at);
-        const skipped = this.#ringing.get(id);
-        this.#ringing.set(id, Math.min(at, skipped ?? at));
-        if (skipped === undefined) void this.#begin(id, at);
-      }
-    } catch (error) {
-      await this.#pauseAfter(error);
-      this.expect(from);
-    }
-  }
-
-  async #begin(id: string, at: number): Promise<void> {
-    await this.#ring(id, at).catch((error) => this.#pauseAfter(error));
-    this.expect(this.#ringing.get(id) ?? at);
-    this.#ringing.delete(id);
-    this.#wake();
-  }
-
-  async #pauseAfter(error: unknown): Promise<void> {
-    if (this.#signal.aborted) return;
-    if (!isTemporary(error) || error.code === 'STATE_FULL') this.#deps.report(error);
-    await until(this.#signal, (done) => this.#deps.core.clock.after(retryMillis, done));
-  }
-
-  async #sleep(millis: number): Promise<void> {
-    let timer: Timer | undefined;
-    await until(this.#signal, (done) => {
-      this.#wake = done;
-      if (Number.isFinite(millis)) timer = this.#deps.core.clock.after(millis, done);
+/** Moves an alarm, unless a call has replaced it meanwhile. */
+async function move(entity: Activation, moved: Alarm, changes: readonly Change[]): Promise<void> {
+  try {
+    await amend(entity, ({ storage }) => {
+      const draft = new Draft(storage);
+      if (storage.alarm?.id === moved.id) draft.setAlarm(moved);
+      return [...draft.changes(), ...changes];
     });
-    timer?.cancel();
+  } finally {
+    entity.shard.onAlarm(moved.at);
   }
 }

@@ -1,77 +1,95 @@
 /**
- * What `client.entities` returns. It joins the parts: a set of shards says who owns each entity, a
- * router makes this program's calls, and a host serves those of all programs.
+ * A program's part in a set of entities. It joins the parts: a set of shards says who owns each
+ * entity, a router makes this program's calls, and a host serves those of all programs.
  */
 
 import { hasCode, invalidInput } from '../../base/errors.ts';
-import { entityTakes, isMethodName, takes } from '../arguments.ts';
+import { entityTakes, takes } from '../arguments.ts';
 import { ShardSet } from '../shards/shard-set.ts';
+import { FirstAbort } from '../support/abort.ts';
 import { type FleetDeps, reporter } from '../support/fleet.ts';
 import type { CallOptions } from '../types/calls.ts';
-import type {
-  Entities,
-  EntitiesMetrics,
-  Entity,
-  EntityCallOptions,
-  EntityMethods,
-} from '../types/entity-shapes.ts';
-import type { Definition } from './activation.ts';
+import type { Entities, EntitiesMetrics, Entity, EntityMethods } from '../types/entity-shapes.ts';
+import { callEntity } from './calls.ts';
 import { Host } from './host.ts';
-import { namesOf, shardCount } from './protocol.ts';
+import type { Definition, HostDeps } from './host-deps.ts';
+import { type Names, namesOf, shardCount } from './names.ts';
+import { Notifier } from './notifier.ts';
+import { encoded } from './protocol.ts';
 import { ResultLeases } from './result-leases.ts';
 import { Router } from './router.ts';
+import { methodsOf } from './sends.ts';
+import { Suspects } from './suspects.ts';
 
-/** A program's part in a set of entities. */
+/** What `client.entities` returns to a host. Programs that only call share one (shared-sets.ts). */
 export class EntitySet implements Entities<EntityMethods> {
   readonly signal: AbortSignal;
   /** Resolves when this part has ended, and its lease is revoked. */
   readonly ended: Promise<void>;
+  readonly #names: Names;
   readonly #shards: ShardSet;
   readonly #router: Router;
   readonly #host: Host | undefined;
   readonly #totals = { callsTotal: 0, repeatsTotal: 0, errorsTotal: 0 };
+  readonly #shardOf = (id: string) => this.#shards.shardOf(id);
 
   /** @param definition undefined: the program only calls */
   constructor(name: string, definition: Definition | undefined, deps: FleetDeps) {
-    const { program, clock, name: self } = deps.core;
+    const { core } = deps;
     const [names, totals] = [namesOf(name), this.#totals];
     const subject = () => `entities "${name}"`;
     const fail = (thrown: unknown) => this.#shards.fail(thrown);
-    const tell = reporter({ onError: definition?.onError, subject, totals, fail });
+    const warn = reporter({ onError: definition?.onError, subject, totals, fail });
     // A host that may not use its keys or its topic must not keep shards that others could serve.
-    const report = (error: unknown) => (hasCode(error, 'PERMISSION_DENIED') ? fail : tell)(error);
+    const report = (error: unknown) => (hasCode(error, 'PERMISSION_DENIED') ? fail : warn)(error);
     let stopHandling = (): void => {};
     if (definition !== undefined) {
-      if (self === null) {
+      if (core.name === null) {
         throw invalidInput('to host entities, connect with the option join, or with a server');
       }
-      const results = new ResultLeases(names, definition.resultBytesMax, deps);
-      const shared = { ...deps, names, definition, results, report };
-      this.#host = new Host(shared, (id) => this.#shards.shardOf(id));
-      stopHandling = program.handle(names.topic, this.#host.receive, report);
+      const host = new Host(
+        hostDepsOf({ ...deps, names, definition, report, warn }),
+        this.#shardOf,
+      );
+      this.#host = host;
+      stopHandling = core.program.handle(
+        names.topic,
+        (data, _, user) => host.receive(data, user),
+        report,
+      );
     }
     const options = takes.shards.options({
       count: shardCount,
-      value: self ?? '',
+      value: core.name ?? '',
       ttlMillis: definition?.ttlMillis,
       onError: (error) => report(error),
     });
     const shards = new ShardSet({ ...options, name: names.shards, handler: this.#host?.own }, deps);
     const hasMethod = (method: string) => definition?.methods.has(method) === true;
+    this.#names = names;
     this.#shards = shards;
-    this.#router = new Router({ names, clock, shards, program, hasMethod, totals });
+    this.#router = new Router({ names, core, shards, hasMethod, totals });
     this.signal = shards.signal;
+    const following = new FirstAbort([shards.signal, deps.closing]);
+    void this.#host?.followInbox(following.signal).finally(() => following.stop());
     this.ended = shards.ended.then(stopHandling);
   }
 
   get(id: string): Entity<EntityMethods> {
-    const checked = entityTakes.id(id);
-    const get = (plain: object, name: string | symbol) =>
-      typeof name === 'symbol' || !isMethodName(name)
-        ? Reflect.get(plain, name)
-        : (argument: unknown, options?: EntityCallOptions) =>
-            this.#router.call(checked, name, argument, options);
-    return new Proxy({}, { get });
+    return this.entity(id);
+  }
+
+  /** Like `get`. @param alsoClosed ends the entity's calls, as the end of the set does */
+  entity(given: string, alsoClosed?: AbortSignal): Entity<EntityMethods> {
+    const closed = [this.signal, alsoClosed];
+    const id = entityTakes.id(given);
+    const call = (method: string, value: unknown, unchecked: undefined) =>
+      callEntity(this.#router, () => {
+        const options = entityTakes.options(unchecked);
+        return { id, method, argument: encoded(value, 'the argument'), options, closed };
+      });
+    const receiver = { names: this.#names, id, shardOf: this.#shardOf };
+    return methodsOf(call, receiver) as Entity<EntityMethods>;
   }
 
   ready(options?: CallOptions): Promise<void> {
@@ -95,4 +113,19 @@ export class EntitySet implements Entities<EntityMethods> {
   stop(): Promise<void> {
     return this.#shards.stop();
   }
+}
+
+function hostDepsOf(
+  given: Omit<HostDeps, 'results' | 'notifier' | 'suspects' | 'newId'>,
+): HostDeps {
+  const { core, names, definition } = given;
+  const own = core.uniqueId();
+  let count = 0;
+  return {
+    ...given,
+    results: new ResultLeases(names, definition.resultBytesMax, given),
+    notifier: new Notifier(core),
+    suspects: new Suspects(given),
+    newId: () => `${own}${(count++).toString(36)}`,
+  };
 }

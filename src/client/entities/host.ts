@@ -7,84 +7,108 @@
  * owner remembers each caller's latest attempt.
  */
 
-import { randomUUID } from 'node:crypto';
 import * as v from 'valibot';
+import { isTemporary } from '../calls/holding-loop.ts';
 import { until } from '../support/abort.ts';
 import type { ShardHandler } from '../types/shard-shapes.ts';
-import { Activation, type Home, type HostDeps } from './activation.ts';
-import { Alarms } from './alarms.ts';
+import { retryMillis } from './agenda.ts';
+import type { Answer } from './caller-queue.ts';
+import type { HostDeps } from './host-deps.ts';
+import { shardCount } from './names.ts';
+import type { NoticeReply } from './notifier.ts';
+import { OwnedShard } from './owned-shard.ts';
 import {
   notHere,
+  notices,
   type Outcome,
-  type Received,
   type Reply,
   type Request,
   request,
   windowMillisMax,
 } from './protocol.ts';
+import { ShardHost } from './shard-host.ts';
+
+const firstKey = { limit: 1, keysOnly: true };
+const decoder = new TextDecoder();
 
 /** The entities of one set in one program. */
 export class Host {
-  readonly #id = randomUUID();
+  readonly #id: string;
   readonly #deps: HostDeps;
   readonly #shardOf: (id: string) => number;
-  readonly #homes = new Map<number, Home>();
+  readonly #shards = new Map<number, ShardHost>();
+  /** The shards whose inbox may have rows. The move of another shard needs no read of it. */
+  #sentTo = new Set<number>();
   /** The latest attempt of each caller of an entity, in this period and in the one before. */
   #attempts = new Map<string, number>();
   #formerAttempts = new Map<string, number>();
   #isAging = false;
 
   constructor(deps: HostDeps, shardOf: (id: string) => number) {
+    this.#id = deps.newId();
     this.#deps = deps;
     this.#shardOf = shardOf;
   }
 
   /** The number of entities in memory. */
   get loaded(): number {
-    return this.#homes.values().reduce((sum, { entities }) => sum + entities.size, 0);
+    return this.#shards.values().reduce((sum, { residents }) => sum + residents.size, 0);
   }
 
-  /** The handler of the set's topic. */
-  readonly receive = async (data: unknown, _from: string, user: string | null): Promise<Reply> => {
-    const outcome = await new Promise<Outcome>((answer) =>
-      this.#admit({ ...v.parse(request, data), user }, answer),
-    );
-    return { ...outcome, host: this.#id, now: this.#deps.core.clock.monotonicMillis() };
+  /** Handles a message of the set's topic. @param user what the server says of its sender */
+  receive(data: unknown, user: string | null): Promise<Reply> | NoticeReply {
+    if (Object.hasOwn(Object(data), 'notices')) {
+      const given = v.parse(notices, data).notices;
+      return given.map((notice) => this.#shards.get(this.#shardOf(notice.id))?.hear(notice) ?? []);
+    }
+    const given = v.parse(request, data);
+    return new Promise((resolve) => {
+      this.#admit(given, user, ([first, ...more]) => {
+        const now = this.#deps.core.clock.monotonicMillis();
+        resolve({ ...(first as Outcome), more, host: this.#id, now });
+      });
+    });
+  }
+
+  /** The handler of the set's shards. It ends when the shard is to move and nothing runs. */
+  readonly own: ShardHandler = async (number, lock, stopping) => {
+    const shard = new OwnedShard(number, lock, stopping, this.#deps);
+    const host = new ShardHost(shard, this.#sentTo.has(number), this.#deps);
+    this.#shards.set(number, host);
+    await host.serve();
+    if (this.#shards.get(number) === host) this.#shards.delete(number);
   };
 
-  /** The handler of the set's shards. It ends when the shard is to move and no turn runs. */
-  readonly own: ShardHandler = async (shard, lock, stopping) => {
-    let [working, ended] = [0, (): void => {}];
-    const home: Home = {
-      ...{ shard, lock, stopping, entities: new Map() },
-      alarmSet: (at) => alarms.expect(at),
-      working: (change) => {
-        working += change;
-        if (working === 0) ended();
-      },
-    };
-    const ring = async (id: string, at: number) => {
-      if (!stopping.aborted) await this.#entity(home, id).ring(at);
-    };
-    const alarms = new Alarms(shard, stopping, this.#deps, ring);
-    this.#homes.set(shard, home);
-    void alarms.run();
-    await until(stopping, () => {});
-    while (working > 0) await new Promise<void>((resolve) => (ended = resolve));
-    if (this.#homes.get(shard) === home) this.#homes.delete(shard);
-    for (const entity of home.entities.values()) entity.leave();
-  };
+  /** Learns of sends from the cluster, because their sender may die right after its commit. */
+  async followInbox(signal: AbortSignal): Promise<void> {
+    const { keys, names, core, report } = this.#deps;
+    const { prefix, parse } = names.inbox;
+    while (!signal.aborted) {
+      try {
+        const { revision, keys: rows } = await keys.range({ prefix }, { ...firstKey, signal });
+        this.#sentTo = new Set(Array(rows.length > 0 ? shardCount : 0).keys());
+        for (const shard of this.#sentTo) this.#shards.get(shard)?.inbox.expect(0);
+        const options = { prefix, only: 'put', revision: revision + 1, signal } as const;
+        for await (const { events } of keys.watch(options)) {
+          for (const due of events.map(({ key }) => parse(decoder.decode(key)))) {
+            this.#sentTo.add(due.shard);
+            this.#shards.get(due.shard)?.inbox.found(due);
+          }
+        }
+      } catch (error) {
+        const isPassing = isTemporary(error) || (error as { code?: string }).code === 'COMPACTED';
+        if (!signal.aborted && !isPassing) report(error);
+      }
+      await until(signal, (next) => core.clock.after(retryMillis, next));
+    }
+  }
 
-  #admit(given: Received, answer: (outcome: Outcome) => void): void {
+  #admit(given: Request, user: string | null, answer: Answer): void {
     const { id, token, host, notAfter } = given;
-    const home = this.#homes.get(this.#shardOf(id));
+    const owner = this.#shards.get(this.#shardOf(id));
     const isInTime = host === this.#id && this.#deps.core.clock.monotonicMillis() <= notAfter;
-    if (home?.lock.token !== token || !isInTime || !this.#isLatest(given)) answer(notHere);
-    else this.#entity(home, id).call(given, answer);
-  }
-
-  #entity(home: Home, id: string): Activation {
-    return home.entities.getOrInsertComputed(id, () => new Activation(id, home, this.#deps));
+    if (owner?.shard.lock.token !== token || !isInTime || !this.#isLatest(given)) answer([notHere]);
+    else owner.call(given, user, answer);
   }
 
   #isLatest({ caller, id, attempt }: Request): boolean {

@@ -1,12 +1,9 @@
 /**
- * What the callers and the owners of entities agree on: the messages between them, and the keys.
+ * The messages between the callers and the hosts of entities: requests, their replies, and the
+ * notices that a transaction sends to the entities that it holds.
  *
- *     entities/NAME//data/ID/KEY            a value of the storage; without KEY: the alarm
- *     entities/NAME//alarm/SHARD/TIME/ID    the index by which a shard's owner finds due alarms
- *     entities/NAME//result/ID/CALL         the result of a call that wrote, under a lease
- *     entities/NAME//results/KIND/LEASE     the bytes of the results under that lease
- *
- * Programs of different releases share all of these, so none may change.
+ * Programs of different releases exchange these messages. A host of 0.3.0 ignores the fields that
+ * it does not know, so a request that depends on such a field hides its method from that host.
  */
 
 import * as v from 'valibot';
@@ -14,10 +11,7 @@ import { QuorateError } from '../../base/errors.ts';
 import type { Failure } from '../fleet/handlers.ts';
 import { copied } from '../support/bytes.ts';
 import { encodeValue } from '../support/structured.ts';
-
-/** The number of shards of every set. It is fixed, because the index of alarms depends on it. Up to
- * 25 programs get shares that differ by a tenth at most. */
-export const shardCount = 256;
+import type { Change, Condition } from './changes.ts';
 
 /** Largest argument, result or stored value, bytes. A result must fit into a value of a key. */
 const valueBytesMax = 1_000_000;
@@ -28,82 +22,149 @@ export const windowMillisMax = 16_000;
 /** In `waiting`: a shard cannot move until this call has ended. */
 export const moving = 'moving';
 
-/** The schema of one attempt of a call. */
-export const request = v.object({
+/** Begins the `once` of a call that has an idempotency key. */
+export const keyMark = 'key/';
+
+const transaction = v.object({
+  /** New for each run of the outermost method. The id of an older transaction sorts first. */
   id: v.string(),
+  /** For the address of each entity that has written: the step on which the next call builds. */
+  known: v.record(v.string(), v.string()),
+  /** Whether each run makes one call at a time, because parallel calls have met at an entity. */
+  isSerial: v.boolean(),
+  /** Whether a host of 0.3.0 may have run the outermost method, and stored its calls alone. */
+  mayBeRepeat: v.boolean(),
+  /** Whether the calling run is a suspect (suspects.ts), which makes this call one too. */
+  isSuspect: v.boolean(),
+  /** How long an entity stays held without a notice, milliseconds. */
+  holdMillis: v.number(),
+});
+
+/** What a run knows of its transaction. */
+export type Transaction = v.InferOutput<typeof transaction>;
+
+const callFields = {
+  /** The number of the call. A caller's numbers grow. */
+  call: v.number(),
   method: v.string(),
   argument: v.custom<Uint8Array>(ArrayBuffer.isView),
-  /** Who calls. A caller has only one call of an entity under way, and numbers its calls. */
+  /** How long a repeat may still come, milliseconds. */
+  keepMillis: v.number(),
+  /** The method must not begin after this time, on the host's monotonic clock. */
+  notAfter: v.number(),
+  /** Whether a former owner has got the call and never answered, so the call may have killed it. */
+  isSuspect: v.optional(v.boolean()),
+};
+
+const call = v.object(callFields);
+
+/** One call in a request. */
+export type Call = v.InferOutput<typeof call>;
+
+/** The schema of one attempt of a caller's oldest calls of an entity. The request itself has the
+ * first call, and so tells the host that all earlier calls have ended. */
+export const request = v.object({
+  ...callFields,
+  id: v.string(),
   caller: v.string(),
-  call: v.number(),
   /** Grows with each request of the caller, so that the owner can ignore one that was overtaken. */
   attempt: v.number(),
   /** Names a call that other callers may make too; null: only this caller repeats it. */
   once: v.nullable(v.string()),
   /** Whether an earlier attempt may have been stored. */
   isInDoubt: v.boolean(),
-  /** How long a repeat may still come, milliseconds. */
-  keepMillis: v.number(),
   /** The fencing token of the owner that is meant. No other may run the request. */
   token: v.number(),
-  /** The method must not begin after this time, on the clock of the host with this id. */
+  /** The id of the host on whose clock `notAfter` is. */
   host: v.string(),
-  notAfter: v.number(),
-  /** The ids of the running methods that wait for this call, directly or through other calls. */
+  /** The ids of the runs and transactions that wait for this call, also behind other calls. */
   waiting: v.array(v.string()),
+  /** The ids of the transactions and runs that have led to this call, the outermost first. */
+  chain: v.optional(v.array(v.string())),
+  /** The method, if a host of 0.3.0 must not run it. `method` is then empty. */
+  hiddenMethod: v.optional(v.string()),
+  /** The `once` that a host of 0.3.0 would have given this nested call, if that differs. */
+  formerOnce: v.optional(v.string()),
+  /** Makes the call a part of a transaction. */
+  transaction: v.optional(transaction),
+  /** The caller's next calls. Only calls without `once` travel together. */
+  more: v.optional(v.array(call)),
 });
 
-/** One attempt of a call. */
+/** One attempt of a caller's oldest calls of an entity. */
 export type Request = v.InferOutput<typeof request>;
 
-/** A request at its owner. Its user is what the server says of the message, and not its data. */
-export type Received = Request & { readonly user: string | null };
+const notice = v.object({
+  id: v.string(),
+  transaction: v.string(),
+  /** `stored` and `undone` promise that no commit of the transaction is under way, or will ever be
+   * sent. After a commit that is in doubt, the state is `unknown`. */
+  state: v.picklist(['running', 'stored', 'undone', 'unknown']),
+  /** The entity's last step that was stored. */
+  lastStep: v.optional(v.string()),
+});
+
+/** What a transaction tells an entity that it holds. */
+export type Notice = v.InferOutput<typeof notice>;
+
+/** The schema of a message with notices. Its reply has the `waiting` of each entity. */
+export const notices = v.object({ notices: v.array(notice) });
+
+/** An entity that a transaction may hold, and how a notice reaches it. */
+export interface Held {
+  readonly address: string;
+  readonly id: string;
+  readonly topic: string;
+  readonly owner: string;
+}
+
+/** What one nested call has written to one entity. Only the outermost host stores it. */
+export interface Step {
+  readonly id: string;
+  /** The entity's step on which this step has run; undefined: it has run on the stored state. */
+  readonly after: string | undefined;
+  readonly changes: readonly Change[];
+  readonly guard: Condition;
+}
+
+/** An entity's part in a transaction. */
+export interface Part {
+  readonly held: Held;
+  /** Missing if the call has had no outcome, so that nothing of it was seen. */
+  readonly fence?: Condition;
+  /** Missing if nothing is to be stored, as after a throw. The entity still needs the notices. */
+  readonly step?: Step | undefined;
+}
+
+/** How a transaction is to run again. */
+export type Repeat = 'alike' | 'serially';
 
 /** The end of an attempt. With `again`, the caller repeats it; the code TIMEOUT then means that it
- * may have been stored. */
-export type Outcome =
-  { readonly result: Uint8Array } | { readonly failed: Failure } | { readonly again: Failure };
+ * may have been stored. With `repeat`, the transaction of the calling method must run again. */
+export type Outcome = (
+  | { readonly result: Uint8Array }
+  | { readonly failed: Failure }
+  | { readonly again: Failure }
+  | { readonly repeat: Repeat }
+) & { readonly parts?: readonly Part[] };
 
-/** An outcome, with the id of the host and the time on its monotonic clock. */
-export type Reply = Outcome & { readonly host: string; readonly now: number };
+/** The outcome of a request's first call, with the id of the host and the time on its clock. */
+export type Reply = Outcome & {
+  readonly host: string;
+  readonly now: number;
+  /** The outcomes of the next calls. Those without one go on, unless an earlier call has got
+   * `again`, which then holds for them too. Only a host of 0.3.0 leaves this out. */
+  readonly more?: readonly Outcome[];
+};
 
 /** The outcome of an attempt that did nothing, because it came to the wrong owner or too late. */
 export const notHere: Outcome = {
   again: { code: 'UNREACHABLE', message: 'the owner of the entity is changing' },
 };
 
-/** Builds the names that the set with this name uses. */
-export function namesOf(name: string) {
-  const prefix = `entities/${name}//`;
-  const alarms = (shard: number) => `${prefix}alarm/${shard}/`;
-  const alarm = (shard: number, at: number, id: string) =>
-    `${alarms(shard)}${String(at).padStart(16, '0')}/${id}`;
-  return {
-    name,
-    shards: `entities/${name}`,
-    topic: prefix,
-    data: (id: string) => `${prefix}data/${encodeURIComponent(id)}/`,
-    result: (id: string, call: string) => `${prefix}result/${encodeURIComponent(id)}/${call}`,
-    results: (kind: string) => `${prefix}results/${kind}/`,
-    alarm,
-    /** The range of a shard's alarms from a time on. ":" is the character after the digits. */
-    alarmsFrom: (shard: number, at: number) => ({
-      from: alarm(shard, at, ''),
-      to: `${alarms(shard)}:`,
-    }),
-    parseAlarm(shard: number, key: string) {
-      const rest = key.slice(alarms(shard).length);
-      return { at: Number(rest.slice(0, 16)), id: rest.slice(17) };
-    },
-  };
-}
-
-/** The names that one set uses. */
-export type Names = ReturnType<typeof namesOf>;
-
 /** Encodes an argument, a result or a stored value. @throws QuorateError BAD_REQUEST, TOO_LARGE */
-export function encoded(value: unknown, name: string): Uint8Array {
-  const bytes = encodeValue(value, name);
+export function encoded(value: unknown, name: string, encode = encodeValue): Uint8Array {
+  const bytes = encode(value, name);
   if (bytes.length <= valueBytesMax) return copied(bytes);
   const message = `${name} has ${bytes.length} bytes, and may have ${valueBytesMax}`;
   throw new QuorateError('TOO_LARGE', message);

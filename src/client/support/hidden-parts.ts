@@ -30,3 +30,23 @@ export function hiddenPartOf(value: object): string | null {
   if (kind === '[object Object]' || Object.keys(value).length === 0) return null;
   return `an object of the class ${kind.slice(8, -1)} with named properties`;
 }
+
+/** How a class uses a private field in its source, also after a compiler has rewritten that. */
+const privateField = /\.#[\p{ID_Start}_$]|_+(?:classPrivateField|private(?:Add|Get))|\.set\(this,/u;
+
+const classesWithPrivateFields = new WeakMap<object, boolean>();
+
+/** Describes the fields of an object of a class that a copy would lack; null: there are none.
+ * JavaScript shows private fields only in the source of their class. */
+export function hiddenFieldsOf(value: object): string | null {
+  const name = `an object of the class ${value.constructor?.name}`;
+  for (let at = Object.getPrototypeOf(value); at !== null; at = Object.getPrototypeOf(at)) {
+    const isPrivate = (prototype: object) => privateField.test(String(prototype.constructor));
+    if (classesWithPrivateFields.getOrInsertComputed(at, isPrivate)) {
+      return `${name} with private fields`;
+    }
+  }
+  if (Object.prototype.toString.call(value) !== '[object Object]') return null;
+  const hasHidden = Reflect.ownKeys(value).length > Object.keys(value).length;
+  return hasHidden ? `${name} with a symbol as a key, or a field that is not enumerable` : null;
+}

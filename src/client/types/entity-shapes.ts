@@ -3,9 +3,11 @@
  */
 
 import type { CallOptions, IdempotencyOptions } from './calls.ts';
+import type { KeyAction } from './key-shapes.ts';
 
 /** The stored values of one entity. Its owner has them in memory, so no method waits. Changes are
- * stored together, when the entity's method returns. Values may be what a message may hold. */
+ * stored together, when the entity's method returns. Values may be what a message may hold, apart
+ * from objects with private fields. A write after the method's end throws. */
 export interface EntityStorage {
   /** A copy of a value; undefined: there is none. */
   get<Value = unknown>(key: string): Value | undefined;
@@ -23,17 +25,40 @@ export interface EntityStorage {
 export interface EntityContext {
   readonly id: string;
   readonly storage: EntityStorage;
-  /** Replaces the entity's one alarm by one after this time; null: by none. */
+  /** Replaces the entity's one alarm by one after this time; null: by none. A time in the past
+   * means now. */
   readonly setAlarm: (delayMillis: number | null) => void;
+  /** Makes a one-way call, which is stored with this method, and then runs exactly once. An entity
+   * may send to itself. The sends of one entity to another keep their order. */
+  readonly send: <Target extends object>(entity: Target, options?: SendOptions) => Sends<Target>;
+  /** Adds operations to the commit of this method. If one is refused, nothing is stored. */
+  readonly also: (actions: readonly KeyAction[]) => void;
   /** The same in each repeat of this call, and in no other call. Use it as the idempotency key of
    * effects outside the storage. */
   readonly callId: string;
   /** The user of the program that calls, as a handler of messages gets it. Null: it is unknown, or
-   * the alarm runs. For a call from another entity, it is the user of that entity's host. */
+   * an alarm or a send runs. For a call from another entity, it is the user of that entity's
+   * host. */
   readonly user: string | null;
-  /** Aborted when this program has lost the entity, so that nothing more will be stored. */
+  /** Aborted when this run has reached `runMillisMax`, or this program has lost the entity. The run
+   * then stores nothing. */
   readonly signal: AbortSignal;
 }
+
+/** Options of `send`. */
+export interface SendOptions {
+  /** The method runs after this time, milliseconds. A time in the past means now. @default 0 */
+  readonly delayMillis?: number | undefined;
+}
+
+/** The methods of an entity, as `send` calls them. They have no result. */
+export type Sends<Target> = {
+  readonly [Name in keyof Target]: Target[Name] extends (argument: infer Argument) => unknown
+    ? undefined extends Argument
+      ? (argument?: Argument) => void
+      : (argument: Argument) => void
+    : never;
+};
 
 /** The methods of entities with this state. Each takes at most one argument from its caller. */
 export type EntityMethods<State = never> = Readonly<
@@ -54,15 +79,23 @@ export interface EntitiesOptions<State, Methods> {
   /** How long a program that died or is cut off keeps its entities, milliseconds; at least 1000.
    * @default 3000 */
   readonly ttlMillis?: number | undefined;
+  /** The time limit of one run of a method or of `alarm`, milliseconds. At the limit the run stores
+   * nothing, and the entity is loaded anew. @default 300000 */
+  readonly runMillisMax?: number | undefined;
   /** The most bytes of remembered results of all these entities: once for results that are kept for
    * up to ten minutes, and once for the others. @default 268435456 */
   readonly resultBytesMax?: number | undefined;
-  /** Gets the errors that no caller gets, such as those of `alarm`. @default `console.error` */
+  /** Gets the errors that no caller gets, such as those of alarms and sends.
+   * @default `console.error` */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 /** Options of a call of an entity. `timeoutMillis` is 30,000 by default, and at most an hour. */
-export interface EntityCallOptions extends CallOptions, IdempotencyOptions {}
+export interface EntityCallOptions extends CallOptions, IdempotencyOptions {
+  /** For a call that a method makes: stores the call by itself, even if that method fails later.
+   * @default false */
+  readonly commitAlone?: boolean | undefined;
+}
 
 /**
  * One entity, as its callers see it. Its methods reject with HANDLER_FAILED if the method has

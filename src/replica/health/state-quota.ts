@@ -22,6 +22,7 @@ import { heapGrowthOf, longBoundBytesOf } from '../../state/state-weight.ts';
 import type { Outcome } from '../api.ts';
 import type { PartDeps } from '../part-deps.ts';
 import { freeBytesOf } from '../reads/read-holds.ts';
+import { FleetReserve } from './fleet-reserve.ts';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.ts';
 
 /** The warning about a nearly full state begins at `nearShare` of a limit, and ends below
@@ -97,6 +98,7 @@ export class StateQuota {
   readonly #bounds: StateBounds | null;
   readonly #deps: StateQuotaDeps;
   readonly #history: HistoryCompactor;
+  readonly #reserve = new FleetReserve();
   /** The used share of whichever limit, disk or memory, is closest to full; 1 means full. */
   #share = 0;
   /** What the admitted commands that are not applied yet may add to the heap, bytes. */
@@ -197,6 +199,7 @@ export class StateQuota {
     const { log } = this.#deps;
     const { total, heap } = this.#measure();
     const limits = this.#limits();
+    if (!this.isFull) this.#reserve.refill();
     this.#warnOfCap();
     const diskBytes = this.#deps.isHistoryInTheWay?.() ? 0 : freeBytesOf(this.#deps);
     this.#history.check(total, Math.min(limits.total - total, diskBytes));
@@ -229,12 +232,16 @@ export class StateQuota {
   }
 
   /** Why the limits forbid a command that adds data, or null. */
-  #validate({ op }: Command, heapBytes: number): ErrorInfo | null {
+  #validate(command: Command, heapBytes: number): ErrorInfo | null {
+    const { op } = command;
     const { machine } = this.#deps;
     // A lease may be granted while only the disk quota is full. A consumer needs a lease to empty
     // its queue, and a lease takes only memory.
-    const isExempt = op === 'grantLease' && heapBytes < this.#limits().heap;
-    if (this.isFull && !isExempt) {
+    const isExempt = (): boolean => {
+      const { heap, total } = this.#limits();
+      return heapBytes < heap && (op === 'grantLease' || this.#reserve.take(command, total));
+    };
+    if (this.isFull && !isExempt()) {
       const { used, todo } = this.#describe();
       return { code: 'STATE_FULL', message: `${used}: ${todo}` };
     }

@@ -10,8 +10,8 @@ import { type Client, createClient } from '../../../src/client/client.ts';
 import { ClientCore } from '../../../src/client/core.ts';
 import type { Request } from '../../../src/client/entities/protocol.ts';
 import { resolveOptions } from '../../../src/client/options.ts';
-import { AbortWatch } from '../../../src/client/support/abort.ts';
 import { decodeValue, encodeValue } from '../../../src/client/support/structured.ts';
+import type { MessageHandler } from '../../../src/client/types/fleet-shapes.ts';
 import type { ClientDialer } from '../../../src/transport/transport.ts';
 import { world } from './world.ts';
 
@@ -25,12 +25,12 @@ export interface Way {
 
 /** The part of a client's program that entities use. */
 interface Messaging {
-  handle(topic: string, handler: (data: unknown) => unknown): () => void;
+  handle(topic: string, handler: MessageHandler): () => void;
   call(
     name: string,
     topic: string,
     data: unknown,
-    limits: { readonly timeoutMillis: number; readonly signal: AbortSignal },
+    limits: { readonly timeoutMillis: number },
   ): Promise<unknown>;
 }
 
@@ -38,7 +38,8 @@ interface Messaging {
 export class Program {
   readonly name: string;
   readonly client: Client;
-  readonly handlers = new Map<string, (data: unknown) => unknown>();
+  readonly handlers = new Map<string, MessageHandler>();
+  user: string | null = null;
   /** Stands still while the program is paused, but shows the true time. */
   readonly clock: Clock;
   isAlive = true;
@@ -116,7 +117,7 @@ export class Program {
     clock.after(millis, () => cluster.revive(this.#address));
   }
 
-  #call(...[to, topic, data, { timeoutMillis, signal }]: Parameters<Messaging['call']>) {
+  #call(...[to, topic, data, { timeoutMillis }]: Parameters<Messaging['call']>) {
     const { clock, programs } = this.#stage;
     const { promise, resolve, reject } = Promise.withResolvers();
     const copy = (value: unknown) => decodeValue(encodeValue(value, 'data'));
@@ -130,18 +131,14 @@ export class Program {
     after(this.isAlive ? thereMillis : Number.NaN, receiver, async () => {
       const handler = receiver?.handlers.get(topic);
       if (handler === undefined) return after(backMillis, this, fail('NOT_FOUND'));
-      const reply = copy(await handler(sent));
+      const reply = copy(await handler(sent, this.name, this.user));
       return receiver?.run(() => after(backMillis, this, () => resolve(reply)));
     });
     const timer = this.clock.after(
       isDisconnected ? 0 : timeoutMillis,
       fail(isDisconnected ? 'DISCONNECTED' : 'TIMEOUT'),
     );
-    const watch = new AbortWatch(signal, () => reject(signal.reason));
-    return promise.finally(() => {
-      timer.cancel();
-      watch.stop();
-    });
+    return promise.finally(() => timer.cancel());
   }
 }
 

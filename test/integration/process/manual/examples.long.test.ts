@@ -173,6 +173,13 @@ test('rate limiter: all servers together allow exactly the limit in each window'
   assert.is(await brief.ask('/bob'), 200, 'a new window has begun');
 });
 
+test('shop: a checkout that fails takes no money, and a paid order is shipped', async () => {
+  const example = new Example('shop.mjs');
+  for (const line of [/sold out/, /has 100/, /tea is paid/, /has 70/, /is shipped/]) {
+    await example.says(line);
+  }
+});
+
 test('documents: no edit fails or is lost when programs are killed or stop', async () => {
   assert.ok(readFileSync('docs/examples/documents.mjs', 'utf8').trimEnd().split('\n').length <= 50);
   const start = async () => {

@@ -1,77 +1,14 @@
 /**
- * `client.entities`: each promise and limit, in virtual time. faults.long.test.ts mixes the faults.
+ * The promises and limits of one entity, in virtual time. The simulator mixes the faults.
  */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../../../src/base/errors.ts';
 import type { Request } from '../../../../src/client/entities/protocol.ts';
-import type {
-  Entities,
-  EntitiesOptions,
-  EntityContext,
-} from '../../../../src/client/types/entity-shapes.ts';
+import type { EntityContext } from '../../../../src/client/types/entity-shapes.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
-import { Stage, type Way } from '../../../support/client/entity-stage.ts';
-
-interface Counter {
-  sum: number;
-}
-type Script = (counter: Counter, context: EntityContext, all: Entities<Methods>) => unknown;
-type Methods = {
-  add(counter: Counter, amount: number, context: EntityContext): number;
-  read(counter: Counter): number;
-  /** Runs the test's script of this name. */
-  run(counter: Counter, name: string, context: EntityContext): unknown;
-};
-type More = Partial<EntitiesOptions<Counter, Methods>>;
-
-const never = Number.POSITIVE_INFINITY;
-
-function add(counter: Counter, amount: number, { storage }: EntityContext): number {
-  counter.sum += amount;
-  storage.put('sum', counter.sum);
-  return counter.sum;
-}
-
-/** The host `a`, and `f`, which only calls. */
-async function counters(scripts: Record<string, Script> = {}, more: More = {}) {
-  const stage = new Stage();
-  const { clock } = stage;
-  const seen = { loads: 0, errors: [] as QuorateError[] };
-  const host = (name: string, own: More = {}) => {
-    const program = stage.start(name);
-    const all: Entities<Methods> = program.client.entities<Counter, Methods>('counters', {
-      load: ({ storage }) => {
-        seen.loads += 1;
-        return { sum: storage.get<number>('sum') ?? 0 };
-      },
-      methods: {
-        add,
-        read: ({ sum }) => sum,
-        run: (counter, script, context) => scripts[script]?.(counter, context, all),
-      },
-      onError: (error) => seen.errors.push(error as QuorateError),
-      ...more,
-      ...own,
-    });
-    return Object.assign(program, { all });
-  };
-  const a = host('a');
-  const { client } = stage.start('f');
-  const all = client.entities<Counter, Methods>('counters');
-  await clock.until(all.get('first').read());
-  seen.loads = 0;
-  const keys = async (kind: string) =>
-    (await clock.until(client.range({ prefix: `entities/counters//${kind}/` }))).count;
-  const fails = (call: Promise<unknown>) => errorOf(clock.until(call));
-  const sleep = (millis: number) => new Promise<void>((done) => clock.after(millis, done));
-  /** Gives the next messages these ways. */
-  const next = (...ways: Way[]) => {
-    stage.way = () => ways.shift() ?? {};
-  };
-  return { stage, clock, host, a, client, all, x: all.get('x'), seen, keys, fails, sleep, next };
-}
+import { add, type Counter, counters, type Methods, never, type Script } from './counters.ts';
 
 test('methods never overlap, and calls keep their order in repeats', async () => {
   const log: string[] = [];
@@ -211,52 +148,6 @@ test('an owner that has lost its shard without knowing neither answers nor write
   assert.is(await clock.until(x.read()), 2);
 });
 
-for (const length of [1, 2, 3]) {
-  test(`a call through ${length} entities back to the first fails at once`, async () => {
-    const round: Script = (_, { id }, all) => all.get(`${(Number(id) + 1) % length}`).run('round');
-    const { clock, all, fails } = await counters({ round });
-    const began = clock.monotonicMillis();
-    assert.match((await fails(all.get('0').run('round'))).message, 'would wait for itself');
-    assert.ok(clock.monotonicMillis() - began < 50);
-  });
-}
-
-for (const length of [2, 4]) {
-  test(`of ${length} methods that wait for each other, one fails in whole`, async () => {
-    const pass: Script = async (_, { id }, all) => {
-      await sleep(10);
-      return all.get(`${(Number(id) + 1) % length}`).add(1);
-    };
-    const { clock, all, sleep } = await counters({ pass });
-    const ids = [...Array(length).keys()].map(String);
-    const ends = await clock.until(
-      Promise.allSettled(ids.map((id) => all.get(id).run('pass'))),
-      1000,
-    );
-    const done = ends.filter(({ status }) => status === 'fulfilled').length;
-    const sums = await clock.until(Promise.all(ids.map((id) => all.get(id).read())));
-    assert.ok(done < length);
-    assert.is(sums.filter((sum) => sum === 1).length, done);
-  });
-}
-
-test('a method that is repeated after a crash does not repeat its calls', async () => {
-  const callIds: string[] = [];
-  const twice: Script = async (counter, context, all) => {
-    const sums = [await all.get('y').add(1), await all.get('y').add(1)];
-    if (callIds.push(context.callId) === 1) await new Promise(() => a.kill());
-    add(counter, 1, context);
-    return sums;
-  };
-  const { clock, a, host, x } = await counters({ twice });
-  const sums = x.run('twice');
-  await clock.elapse(100);
-  host('b');
-  assert.equal(await clock.until(sums), [1, 2]);
-  assert.equal(await clock.until(x.run('twice')), [3, 4]);
-  assert.equal([callIds.length, new Set(callIds).size, callIds[0]], [3, 2, callIds[1]]);
-});
-
 test('running calls end before their shard moves, also if they call a neighbour', async () => {
   let runs = 0;
   const slow: Script = async (_, __, all) => {
@@ -352,9 +243,10 @@ test('an alarm that throws rings again after growing pauses, and can set the nex
   );
 });
 
-test('an alarm that keeps throwing makes its call of another entity only once', async () => {
+test('an alarm that keeps throwing makes a call that commits alone only once', async () => {
   const alarm = async () => {
-    await all.get('y').add(1);
+    await all.get('y').add(1, { commitAlone: true });
+    await all.get('y').add(10);
     throw new Error('the mail is down');
   };
   const { clock, x, all } = await counters({ set: (_, { setAlarm }) => setAlarm(0) }, { alarm });
@@ -410,7 +302,7 @@ test('the error of a call says whether it may have been stored', async () => {
   const aborted = x.add(1, { signal: stop.signal });
   stop.abort('enough');
   assert.is(await aborted.catch((reason) => reason), 'enough');
-  const pending = Promise.allSettled([x.add(1), x.add(1)]);
+  const pending = Promise.allSettled([x.add(1), x.add(1, { idempotencyKey: 'waits' })]);
   await clock.elapse(10);
   await clock.until(all.close());
   const ends = (await clock.until(pending)) as PromiseRejectedResult[];

@@ -176,6 +176,28 @@ test('a consumer can begin to empty a queue that has filled the quota', () => {
   assert.is(stage.validate(put), null);
 });
 
+test('a full store has a limited reserve for shards, and for entities that delete', () => {
+  const stage = new Stage(small);
+  stage.bench.apply({ ...append, records: [new Uint8Array(small.total)] });
+  const leased = (key: string, bytes = 1) =>
+    ({ op: 'put', key: text(key), value: new Uint8Array(bytes), lease: 1, prevKv: false }) as const;
+  const removal = { op: 'deleteRange', ...all, prevKv: false } as const;
+  const result = leased('entities/carts//result/ann/caller');
+  const large = leased('shards/rooms//shard/1', 3 * mebibyte);
+  const rows = [
+    [[leased('shards/entities/carts//shard/7')], null],
+    [[removal, result], null],
+    [[result], 'STATE_FULL'],
+    [[removal, result, leased('entities/carts//data/ann/items')], 'STATE_FULL'],
+    [[{ ...leased('shards/rooms//shard/1'), lease: 0 }], 'STATE_FULL'],
+    [[large], null],
+    [[large], 'STATE_FULL'],
+  ] as const;
+  for (const [success, code] of rows) {
+    assert.is(stage.validate({ op: 'txn', tag: null, compares: [], success, failure: [] }), code);
+  }
+});
+
 test('groups that exist do not multiply the size of a full store', () => {
   const stage = new Stage(small);
   const groups = ['a', 'b', 'c'];

@@ -1,0 +1,65 @@
+/**
+ * What alarms and sends have in common. They have no caller, so the host itself decides which are
+ * suspects, reports their failures, and pauses before it runs them again.
+ */
+
+import { Backoff } from '../../base/backoff.ts';
+import type { Failure } from '../fleet/handlers.ts';
+import { failureError } from '../fleet/sends.ts';
+import type { Activation } from './activation.ts';
+import { failurePauses } from './agenda.ts';
+import type { Change } from './changes.ts';
+import type { Done } from './outermost.ts';
+import { timedKeepMillis } from './remembered.ts';
+import type { Failures } from './storage.ts';
+
+/** The pause for a task that has crashed hosts, milliseconds: from an hour to a week. It may have
+ * been innocent, or a deploy may have fixed it. If not, each try costs one more host. */
+const crashPauses = new Backoff(3_600_000, 7 * 86_400_000);
+
+/** How many of the tasks that a shard's new owner finds due are suspects. A former owner has begun
+ * only the first ones, and a mark for each would slow the work on a backlog. */
+const suspectsMax = 32;
+
+/** The fields that are the same for all alarms and sends. */
+export const timedTask = {
+  keepMillis: timedKeepMillis,
+  chain: [],
+  user: null,
+  isInDoubt: false,
+} as const;
+
+/** The result of a task that has no caller. */
+export const noResult = new Uint8Array();
+
+/** Chooses the suspects among the alarms, or among the sends, of one ownership. */
+export class Inheritance {
+  #left = suspectsMax;
+
+  /** @param isInherited whether the task was due before this ownership began */
+  isSuspect({ crashes = 0 }: Failures, isInherited: boolean): boolean {
+    if (crashes > 0) return true;
+    if (isInherited) this.#left -= 1;
+    return isInherited && this.#left >= 0;
+  }
+}
+
+/** Reports the failure of a task.
+ * @returns its new counts, when it is to run again, and what must be stored together with those */
+export function postpone(
+  entity: Activation,
+  before: Failures,
+  { thrown, mark }: Done,
+  failure: Failure,
+): { readonly counts: Failures; readonly at: number; readonly changes: Change[] } {
+  const { core, warn } = entity.deps;
+  const error = failureError(failure);
+  warn(thrown === undefined ? error : Object.assign(error, { cause: thrown }));
+  const isHeldBack = mark !== undefined;
+  const failures = before.failures + 1;
+  const crashes = isHeldBack ? (before.crashes ?? 0) + 1 : 0;
+  const pauseMillis = isHeldBack ? crashPauses.after(crashes) : failurePauses.after(failures);
+  const at = Math.ceil(core.clock.wallMillis() + pauseMillis);
+  const changes = isHeldBack ? [{ key: mark, value: null }] : [];
+  return { counts: { failures, crashes }, at, changes };
+}
