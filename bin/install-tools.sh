@@ -21,7 +21,7 @@ Usage: bin/install-tools.sh GROUP ...
     shells       bash, zsh and fish, for completion
     system       openssl, curl, script, unshare, lsof, perl, python3, systemd-analyze, libfaketime and dpkg-dev
   outside      etcd's client for Go and kazoo, for `make lab SCENARIO=outside`
-  bench        etcd with its benchmark, ZooKeeper, Serf, Redis, NATS, gnuplot and Kubernetes' API server
+  bench        etcd, ZooKeeper, Serf, Redis, NATS, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
   podman       Podman, Compose and Node.js, for test/containers without Docker; needs micromamba
   kubelet      Kubernetes, containerd, CoreDNS and Helm, for test/containers; needs micromamba
@@ -135,14 +135,11 @@ unpack_etcd_clients() {
   mv python-etcd3-*/ files/python-etcd3
 }
 
-# etcd's program `benchmark`, which is only in the source package.
-build_etcd_benchmark() {
-  use_release trixie deb-src
-  release_apt source --download-only etcd
-  mkdir -p src/go.etcd.io/etcd
-  tar -xf etcd_*.orig.tar.* -C src/go.etcd.io/etcd --strip-components 1
-  GOROOT=$cache/clients/usr/lib/go-1.24 GOPATH=$PWD:$cache/clients/usr/share/gocode GO111MODULE=off CGO_ENABLED=0 \
-    "$cache/clients/usr/lib/go-1.24/bin/go" build -o files/benchmark go.etcd.io/etcd/tools/benchmark
+# unpack_from_forky PACKAGE: benchmarks compare with newer versions than the system may have.
+unpack_from_forky() {
+  use_release forky deb
+  release_apt download "$1"
+  dpkg-deb --extract "$1"_*.deb files
 }
 
 # Curator with its compiled tests. Their class path names the place where they will be.
@@ -233,9 +230,9 @@ install_groups() {
       ;;
     bench)
       install_groups etcd zookeeper lab
-      packages zookeeper gnuplot-nox serf redis-server nats-server
-      once "$cache/clients" unpack_etcd_clients
-      once "$cache/etcd-benchmark" build_etcd_benchmark
+      packages zookeeper gnuplot-nox serf redis-server nats-server openssl
+      once "$cache/zookeeper-server" unpack_from_forky libzookeeper-java
+      once "$cache/nats" unpack_from_forky nats-server
       install_etcd_programs
       ;;
     compat)
