@@ -269,7 +269,7 @@ fix: install ## Format the code, fix lint, update the tables of settings; nothin
 	@$(BIN)/biome check --write
 	@FIX=1 node test/unit/server/settings/settings.test.ts
 
-bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join,reactions
+bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join,stream,reactions
 	@exec node test/bench/bench.ts
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.

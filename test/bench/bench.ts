@@ -2,9 +2,10 @@
  * `make bench`: the figures for queues and for the limits of size in test/bench/capacity.md. It
  * needs only Quorate. Exit code 0 when everything was measured, whatever the figures.
  *
- * Settings, from the environment: ONLY=queue,watches,leases,index,join,reactions; SECONDS of each
- * run of the queue (3); WATCHES whose memory is measured (100,000); TOLD, the watches of one key
- * (10,000); LEASES (100,000); RECORDS of `index` and `join` (10,000,000).
+ * Settings, from the environment: ONLY=queue,watches,leases,index,join,stream,reactions; SECONDS of
+ * each run of the queue (3); WATCHES whose memory is measured (100,000); TOLD, the watches of one
+ * key (10,000); LEASES (100,000); RECORDS of `index` and `join` (10,000,000), of which `stream`
+ * reads a tenth.
  */
 
 import { play, type Scene } from '../demo/scene.ts';
@@ -17,10 +18,10 @@ import { secret } from './quorate-client.ts';
 import { reactions } from './reactions.ts';
 import { Settings } from './settings.ts';
 import { measureIndex } from './storage-index.ts';
-import { measureJoin } from './storage-records.ts';
+import { measureJoin, measureReading } from './storage-records.ts';
 import { memoryOfWatch, timesToReport } from './watches.ts';
 
-const parts = { queue, watches, leases, index, join, reactions };
+const parts = { queue, watches, leases, index, join, stream, reactions };
 
 const settings = new Settings(process.env);
 const names = settings.some('ONLY', Object.keys(parts) as (keyof typeof parts)[]);
@@ -87,4 +88,11 @@ async function join(scene: Scene): Promise<void> {
   const { megabytesPerSecond, gapMillis } = await measureJoin(scene, records);
   reporter.say(`it receives them at ${Math.round(megabytesPerSecond)} MB/s`);
   reporter.say(`longest pause of appends meanwhile: ${Math.round(gapMillis)} ms`);
+}
+
+async function stream(scene: Scene): Promise<void> {
+  const count = Math.ceil(records / 10);
+  scene.reporter.step(`Reading ${counted(count)} records`);
+  const { read, follow } = await measureReading(scene, count);
+  scene.reporter.say(`follow: ${Math.round(follow)} MB/s, read: ${Math.round(read)} MB/s`);
 }

@@ -1,96 +1,163 @@
 /**
- * What the comparison prints: tables in Markdown that also read well on a terminal, and a chart.
- * Each figure is the median of the rounds. A ratio is formed within each round, so that both of its
- * figures come from the same minutes.
+ * What the comparison prints: tables in Markdown that also read well on a terminal, and the bars of
+ * a chart.
  */
 
 import { counted } from '../demo/teller.ts';
-import { type MeasurementId, measurements } from './compare-measurements.ts';
-import type { Result } from './compare-rounds.ts';
-import type { Comparison, Look } from './compare-rows.ts';
+import { type RowId, rows } from './compare-rows.ts';
+import type { Finding } from './compare-works.ts';
+import type { System } from './load-client.ts';
 import type { Contender } from './peers/cluster.ts';
-import { barChart } from './plots.ts';
-import { type Figure, medianOf } from './points.ts';
+import type { Bar } from './plots.ts';
+
+/** What a row has found with one system. */
+export interface Result extends Finding {
+  readonly id: RowId;
+  readonly system: System;
+}
 
 type Cells = readonly string[];
+type Named = Pick<Contender, 'system' | 'name'>;
 
-/** The rounds that have all figures of a comparison. Without a peer, the ratio is the figure. */
-function roundsOf({ own, other }: Comparison, results: readonly Result[]) {
-  const rounds = [...new Set(results.map(({ round }) => round))].map((round) => {
-    const look: Look = (id, system, figure) =>
-      results.find((one) => one.round === round && one.id === id && one.system === system)?.figures[
-        figure
-      ] ?? Number.NaN;
-    return { own: own(look), other: other?.figure(look) ?? 1 };
-  });
-  const ratios = rounds.map((round) => ({ ...round, ratio: round.own / round.other }));
-  // A peer that has answered nothing is not beaten: its round has failed.
-  return ratios.filter(
-    ({ own, other }) => !Number.isNaN(own) && other > 0 && other < Number.POSITIVE_INFINITY,
+/** A cell has the figure of the minimal client, and then that of the client from npm. */
+const clientSuffixes = ['', '-npm'] as const;
+
+const peers = ['etcd', 'zookeeper', 'nats'] as const;
+
+/** The headings, texts and tables of the report. */
+export function tablesOf(results: readonly Result[], contenders: readonly Named[]): string[] {
+  const report = new Report(results, contenders);
+  const both =
+    'Of two figures, the first is with the minimal client, the second with that from npm.';
+  const sections = [
+    ["Quorate's library beside the peers", both, report.library()],
+    ['Ratios', "Quorate's library is so many times as good as the peer.", report.ratios()],
+    ['Unchanged clients', 'Quorate and the peer get the same clients.', report.apis()],
+    [
+      'Details',
+      'The range is over the slices, losses or servers. CPU times are for one operation.',
+      report.details(),
+    ],
+  ];
+  return sections.flatMap(([title, text, table]) =>
+    table ? [`## ${title}`, text as string, table] : [],
   );
 }
 
-/** Each comparison that was measured, and whether it has reached its goal, if any has one. */
-export function comparisonTable(all: readonly Comparison[], results: readonly Result[]): string {
-  const lines = all.flatMap((comparison) => {
-    const { name, better, other, goal } = comparison;
-    const rounds = roundsOf(comparison, results);
-    if (rounds.length === 0) return [];
-    const ratios = rounds.map(({ ratio }) => ratio);
-    const isPartial = rounds.length < new Set(results.map(({ round }) => round)).size;
-    const label = isPartial ? `${name} (only ${rounds.length} of the rounds)` : name;
-    const median = medianOf(ratios);
-    const [least, most] = [Math.min(...ratios), Math.max(...ratios)].map(shown);
-    const range = `${shown(median)} (${least} to ${most})`;
-    const [own, theirs] = [rounds.map((one) => one.own), rounds.map((one) => one.other)];
-    const figures = other
-      ? [shown(medianOf(own)), `${shown(medianOf(theirs))} (${other.name})`, range]
-      : [range, '', ''];
-    if (goal === undefined) return [[label, ...figures, '']];
-    const isReached = better === 'more' ? median >= goal : median <= goal;
-    const verdict = `${better === 'more' ? '≥' : '≤'} ${goal}: ${isReached ? 'reached' : 'missed'}`;
-    return [[label, ...figures, verdict]];
-  });
-  const head = ['load', 'Quorate', 'beside', 'ratio (range)', 'goal'];
-  const columns = all.some(({ goal }) => goal !== undefined) ? head.length : head.length - 1;
-  const cut = (cells: Cells): Cells => cells.slice(0, columns);
-  return markdown(cut(head), lines.map(cut));
+/** For each row and kind of client, Quorate's library beside the best peer. */
+export function barsOf(results: readonly Result[], contenders: readonly Named[]): readonly Bar[] {
+  return new Report(results, contenders).bars();
 }
 
-/** The rate and latency of each load with each system, and the CPU time of one operation. */
-export function costTable(results: readonly Result[], contenders: readonly Contender[]): string {
-  const columns = {
-    rate: 'per second',
-    p50: 'median, ms',
-    p99: 'p99, ms',
-    serversMicros: 'all servers, µs',
-    leaderMicros: 'leader, µs',
-    threadMicros: 'its busiest thread, µs',
-    clientMicros: 'client, µs',
-  } satisfies Partial<Record<Figure, string>>;
-  const lines = (Object.keys(measurements) as MeasurementId[]).flatMap((id) =>
-    contenders.flatMap(({ system, name }) => {
-      const found = results.filter((one) => one.id === id && one.system === system);
-      if (!found.some(({ figures }) => 'serversMicros' in figures)) return [];
-      const cells = (Object.keys(columns) as Figure[]).map((figure) =>
-        shown(medianOf(found.map(({ figures }) => figures[figure] ?? Number.NaN))),
-      );
-      return [[measurements[id].name, name, ...cells]];
-    }),
-  );
-  return lines.length === 0 ? '' : markdown(['load', 'system', ...Object.values(columns)], lines);
+class Report {
+  readonly #results: readonly Result[];
+  readonly #contenders: readonly Named[];
+
+  constructor(results: readonly Result[], contenders: readonly Named[]) {
+    this.#results = results;
+    this.#contenders = contenders;
+  }
+
+  library(): string {
+    return this.#table(['quorate', 'baseline', ...peers], ['quorate'], (id, system) =>
+      this.#figure(id, system),
+    );
+  }
+
+  ratios(): string {
+    return this.#table(['baseline', ...peers], ['quorate'], (id, system) =>
+      this.#ratio(id, system),
+    );
+  }
+
+  apis(): string {
+    const columns = (['etcd', 'zookeeper'] as const).flatMap(
+      (peer) => [`quorate-${peer}`, `baseline-${peer}`, peer] as const,
+    );
+    return this.#table(columns, ['quorate-etcd', 'quorate-zookeeper'], (id, system) =>
+      this.#figure(id, system),
+    );
+  }
+
+  details(): string {
+    const lines = this.#ids().flatMap((id) =>
+      this.#contenders.flatMap(({ system, name }) => {
+        const result = this.#find(id, system);
+        return result ? [[rows[id].name, name, ...detailsOf(result)]] : [];
+      }),
+    );
+    const costs = ['all servers, µs', 'busiest thread, µs', 'client, µs'];
+    const head = ['row', 'system', 'figure', 'range', 'median, ms', 'p99, ms', ...costs];
+    return lines.length === 0 ? '' : markdown(head, lines);
+  }
+
+  bars(): readonly Bar[] {
+    return this.#ids().flatMap((id) =>
+      clientSuffixes.flatMap((suffix) => {
+        const bars = peers.map((peer) => ({
+          label: `${rows[id].name} (${this.#nameOf(`${peer}${suffix}`)})`,
+          ratio: this.#ratio(id, `${peer}${suffix}`),
+        }));
+        const known = bars.filter(({ ratio }) => ratio > 0 && Number.isFinite(ratio));
+        return known.toSorted((one, other) => one.ratio - other.ratio).slice(0, 1);
+      }),
+    );
+  }
+
+  /** A table of the rows that have measured one of `own`. It has no empty columns. */
+  #table(
+    columns: readonly System[],
+    own: readonly System[],
+    figureOf: (id: RowId, system: System) => number,
+  ): string {
+    const ids = this.#ids().filter((id) => own.some((system) => this.#find(id, system)));
+    const cellOf = (id: RowId, system: System): string => {
+      const [minimal, npm] = clientSuffixes.map((suffix) =>
+        figureOf(id, `${system}${suffix}` as System),
+      ) as [number, number];
+      if (!Number.isNaN(npm)) return `${shown(minimal)}; ${shown(npm)}`;
+      return Number.isNaN(minimal) ? '' : shown(minimal);
+    };
+    const filled = columns.filter((system) => ids.some((id) => cellOf(id, system) !== ''));
+    if (filled.length === 0) return '';
+    const lines = ids.map((id) => [rows[id].name, ...filled.map((system) => cellOf(id, system))]);
+    return markdown(['', ...filled.map((system) => this.#nameOf(system))], lines);
+  }
+
+  /** How many times as good as this system Quorate's library is. */
+  #ratio(id: RowId, system: System): number {
+    const ratio = this.#figure(id, 'quorate') / this.#figure(id, system);
+    return rows[id].better === 'more' ? ratio : 1 / ratio;
+  }
+
+  /** NaN: it was not measured. */
+  #figure(id: RowId, system: System): number {
+    return this.#find(id, system)?.figure ?? Number.NaN;
+  }
+
+  #find(id: RowId, system: System): Result | undefined {
+    return this.#results.find((one) => one.id === id && one.system === system);
+  }
+
+  #ids(): readonly RowId[] {
+    return [...new Set(this.#results.map(({ id }) => id))];
+  }
+
+  #nameOf(system: System): string {
+    return this.#contenders.find((one) => one.system === system)?.name ?? system;
+  }
 }
 
-/** How many times as good as its peer Quorate is in each comparison with one, as SVG. */
-export function chartOf(all: readonly Comparison[], results: readonly Result[]): string {
-  const bars = all.flatMap((comparison) => {
-    const { name, better, other } = comparison;
-    const ratios = roundsOf(comparison, results).map(({ ratio }) => ratio);
-    if (ratios.length === 0 || !/etcd|ZooKeeper|peer/.test(other?.name ?? '')) return [];
-    const label = name.replace(/: per second$|, (ms|MiB|% of a core)$/, '').replaceAll('`', '');
-    return [{ label, values: ratios.map((ratio) => (better === 'more' ? ratio : 1 / ratio)) }];
-  });
-  return barChart('times as good as etcd or ZooKeeper (median and range)', bars);
+function detailsOf({ figure, parts, sample }: Result): Cells {
+  const range = `${shown(Math.min(...parts))} to ${shown(Math.max(...parts))}`;
+  const { p50, p99, serverMicros, threadMicros, clientMicros } = sample ?? {};
+  const millis = [p50, p99].map((micros) => micros && micros / 1000);
+  const costs = [...millis, serverMicros, threadMicros, clientMicros];
+  return [
+    shown(figure),
+    parts.length > 1 ? range : '',
+    ...costs.map((one) => (one ? shown(one) : '')),
+  ];
 }
 
 /** Three digits at least. */

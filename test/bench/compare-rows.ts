@@ -1,156 +1,136 @@
 /**
- * The rows of the comparison: what is compared with what, and the goals. The setting ONLY names
- * rows. A row is measured with just the systems and loads that its comparisons read.
+ * The rows of the comparison: what is measured, with which systems, and on which clusters. All
+ * systems of a row do the same work. The setting ONLY names rows.
  */
 
-import { type MeasurementId, measurements } from './compare-measurements.ts';
+import { setTimeout } from 'node:timers/promises';
+import {
+  type Effort,
+  idleCpu,
+  idleMemory,
+  latencyOf,
+  pauseAfter,
+  rateOf,
+  type Take,
+} from './compare-works.ts';
 import type { System } from './load-client.ts';
-import type { Figure } from './points.ts';
+import type { LoadedCluster } from './loaded-cluster.ts';
+import { spread } from './points.ts';
 
-/** One figure of one round; NaN: it was not measured. */
-export type Look = (id: MeasurementId, system: System, figure: Figure) => number;
+/** A cluster of three servers for each system. They all run at once, and serve several rows. */
+export interface Stage {
+  readonly title: string;
+  /** The servers run in network namespaces, this far from each other. @default on loopback */
+  readonly roundTripMillis?: number;
+  readonly prepare: (loaded: LoadedCluster, effort: Effort) => Promise<unknown>;
+}
 
-/** A figure of Quorate, usually beside that of a peer. */
-export interface Comparison {
+/** One figure, for several systems. */
+export interface Row {
+  /** It ends with the unit. */
   readonly name: string;
   readonly better: 'more' | 'less';
-  readonly own: (look: Look) => number;
-  /** What it is divided by. @default nothing */
-  readonly other?: { readonly name: string; readonly figure: (look: Look) => number };
-  /** The least ratio, or the most if less is better. Without `other`, of the figure itself. */
-  readonly goal?: number;
+  readonly stage: Stage;
+  readonly systems: readonly System[];
+  readonly take: Take;
 }
 
-/** The ways to use Quorate: its client, and the peers that it is compared with. */
-const ways = {
-  library: { system: 'quorate', peers: ['etcd', 'zookeeper'], other: 'the better peer' },
-  'library/etcd': { system: 'quorate', peers: ['etcd'], other: 'etcd' },
-  'library/ZooKeeper': { system: 'quorate', peers: ['zookeeper'], other: 'ZooKeeper' },
-  "etcd's API": { system: 'quorate-etcd', peers: ['etcd'], other: 'etcd' },
-  "ZooKeeper's API": { system: 'quorate-zookeeper', peers: ['zookeeper'], other: 'ZooKeeper' },
-} as const;
+/** V8 and the JVM need the longest to compile a server. A further API of Quorate needs less. In the
+ * other cases only a client is cold. */
+function warmUp(loaded: LoadedCluster, { seconds }: Effort): Promise<void> {
+  const system = ownSystemOf(loaded.contender.system);
+  if (system === 'quorate' || system === 'zookeeper') return loaded.warmUp(7 * seconds);
+  return loaded.warmUp((/^quorate-\w+$/.test(system) ? 3 : 1) * seconds);
+}
 
-/** How a figure is named in a comparison. For all but rates, less is better. */
-const figureNames: Partial<Record<Figure, string>> = {
-  rate: 'per second',
-  p50: 'median, ms',
-  p99: 'p99, ms',
-  p999: 'p99.9, ms',
-  cpuPercent: 'CPU, % of a core',
-  memoryMiB: 'memory, MiB',
-  killedMillis: 'killed, to the next write, ms',
-  stoppedMillis: 'stopped, longest pause, ms',
+const warm: Stage = { title: 'Steady loads', prepare: warmUp };
+const distant: Stage = { title: 'Distant servers', prepare: warmUp, roundTripMillis: 30 };
+const fresh: Stage = {
+  title: 'Idle servers, and the loss of the leader',
+  // A new cluster compiles code and collects garbage for a while.
+  prepare: (_, { seconds }) => setTimeout(15_000 * seconds),
 };
 
-function beside(id: MeasurementId, way: keyof typeof ways, figure: Figure, goal?: number) {
-  const { system, peers, other } = ways[way];
-  const [better, best] = figure === 'rate' ? ['more', Math.max] : ['less', Math.min];
-  const ofPeers = (look: Look): number => best(...peers.map((peer) => look(id, peer, figure)));
-  return {
-    name: `${measurements[id].name}, ${way.split('/')[0]}: ${figureNames[figure]}`,
-    better,
-    own: (look) => look(id, system, figure),
-    other: { name: other, figure: ofPeers },
-    ...(goal !== undefined && { goal }),
-  } as Comparison;
+const minimal = ['quorate', 'etcd', 'zookeeper', 'nats'] as const;
+const bothClients = [...minimal, 'etcd-npm', 'zookeeper-npm', 'nats-npm'] as const;
+const etcdApi = ['etcd', 'etcd-npm', 'quorate-etcd', 'quorate-etcd-npm'] as const;
+const allApis = [...bothClients, ...etcdApi, 'quorate-zookeeper', 'quorate-zookeeper-npm'] as const;
+const streams = ['quorate', 'nats', 'nats-npm'] as const;
+
+/** ZooKeeper and NATS have no linearizable read. */
+const readers = ['quorate', ...etcdApi] as const;
+
+function rate(name: string, systems: readonly System[], take: Take, stage = warm): Row {
+  return { name, better: 'more', stage, systems, take };
 }
 
-function shareOfThree(id: 'servers5' | 'servers7'): Comparison {
-  const share = (system: System) => (look: Look) =>
-    look(id, system, 'rate') / look('writes256', system, 'rate');
-  const name = `${measurements[id].stage.servers} servers, library: share of the rate of 3`;
-  const other = { name: 'etcd', figure: share('etcd') };
-  return { name, better: 'more', own: share('quorate'), other, goal: 1 };
+function cost(name: string, systems: readonly System[], take: Take, stage: Stage): Row {
+  return { name, better: 'less', stage, systems, take };
 }
 
-function ofQuorate(id: MeasurementId, figure: Figure): (look: Look) => number {
-  return (look) => look(id, 'quorate', figure);
-}
-
-function atMost(name: string, id: MeasurementId, figure: Figure, goal: number): Comparison {
-  return { name, better: 'less', own: ofQuorate(id, figure), goal };
-}
-
-/** The rows of a run without ONLY. */
-export const usualRows = {
-  pipelined: [
-    beside('writes64', 'library', 'rate'),
-    beside('writes256', 'library', 'rate'),
-    beside('batches', 'library', 'rate'),
-    beside('reads64', 'library/etcd', 'rate'),
-    beside('writes64', "ZooKeeper's API", 'rate'),
-  ],
-  single: [
-    beside('write', 'library/ZooKeeper', 'p50', 1),
-    beside('write', "ZooKeeper's API", 'p50'),
-    beside('paced', 'library', 'p99'),
-  ],
-  sync: [beside('sync', "ZooKeeper's API", 'rate', 1)],
-  clients: [
-    beside('writers100', 'library', 'rate', 2),
-    beside('choosing100', 'library', 'rate'),
-    beside('writers1000', 'library', 'rate', 2),
-    beside('writers1000', "ZooKeeper's API", 'rate'),
-  ],
-  grpc: (['write', 'writes64', 'writers100', 'read', 'reads64', 'readers100'] as const).map((id) =>
-    beside(id, "etcd's API", 'rate', 1),
-  ),
-  benchmark: [
-    beside('benchmarkPut', "etcd's API", 'rate'),
-    beside('benchmarkRange', "etcd's API", 'rate'),
-  ],
-  watchers: [beside('event', "etcd's API", 'rate', 1.2)],
-  range: [beside('range', "etcd's API", 'rate', 1.2)],
-  values: [
-    beside('values100KB', 'library/etcd', 'rate', 1),
-    beside('values1MB', 'library/etcd', 'rate', 1),
-  ],
-  sizes: [shareOfThree('servers5'), shareOfThree('servers7')],
-  five: [beside('servers5Write', 'library', 'p50'), beside('servers5Writers', 'library', 'rate')],
-  distance: [
-    beside('nearWrite', 'library/etcd', 'p50'),
-    beside('nearRead', 'library/etcd', 'p50'),
-    beside('nearWrites', 'library/etcd', 'rate'),
-    beside('farWrite', 'library/etcd', 'p50'),
-    beside('farRead', 'library/etcd', 'p50'),
-    beside('farWrites', 'library/etcd', 'rate'),
-  ],
-  kubernetes: [
-    beside('kubernetes', "etcd's API", 'p50'),
-    beside('kubernetes', "etcd's API", 'p99', 0.5),
-    beside('kubernetes', "etcd's API", 'p999'),
-    beside('kubernetes', "etcd's API", 'cpuPercent', 1),
-    beside('kubernetes', "etcd's API", 'memoryMiB'),
-  ],
-  leave: [
-    {
-      ...atMost('1,000 clients leave: p99 of another one, ms', 'leave', 'p99', 3),
-      other: { name: 'before', figure: ofQuorate('leave', 'p99Before') },
-    },
-  ],
-  restart: [atMost('all servers restart: 1,000 clients write again, s', 'restart', 'seconds', 5)],
-  idle: [
-    atMost('an idle server: CPU, % of a core', 'idle', 'cpuPercent', 1.2),
-    beside('idle', 'library/etcd', 'cpuPercent'),
-    beside('idle', 'library/etcd', 'memoryMiB'),
-    beside('idle', "ZooKeeper's API", 'memoryMiB'),
-  ],
-  failover: [
-    beside('failover', 'library', 'killedMillis'),
-    beside('failover', 'library', 'stoppedMillis'),
-  ],
-} satisfies Record<string, readonly Comparison[]>;
-
-/** All rows. */
+/** All rows, in the order in which they run. Those that leave a cluster busy come last on it. */
 export const rows = {
-  ...usualRows,
-  stream: [
-    {
-      name: 'a million records: `read`, MB/s',
-      better: 'more',
-      own: ofQuorate('stream', 'readMBs'),
-      other: { name: '`follow`', figure: ofQuorate('stream', 'followMBs') },
-      goal: 0.9,
-    },
-  ],
-} satisfies Record<string, readonly Comparison[]>;
+  put: rate('puts a second, one at a time', allApis, rateOf(spread('put', 1))),
+  puts: rate('puts a second, 256 outstanding', allApis, rateOf(spread('put', 256))),
+  clients: rate(
+    'puts a second, 100 clients',
+    allApis,
+    rateOf(spread('put', 100, { clients: 100 })),
+  ),
+  crowd: rate(
+    'puts a second, 1,000 clients',
+    bothClients,
+    rateOf(spread('put', 1000, { clients: 1000 })),
+  ),
+  append: rate('appends a second, one at a time', streams, rateOf(spread('append', 1))),
+  appends: rate('appends a second, 256 outstanding', streams, rateOf(spread('append', 256))),
+  read: rate('reads a second, one at a time', readers, rateOf(spread('get', 1))),
+  reads: rate('reads a second, 64 outstanding', readers, rateOf(spread('get', 64))),
+  watchers: rate(
+    'events a second, each to 1,000 watchers',
+    ['quorate-etcd', 'etcd'],
+    rateOf(spread('notify', 1)),
+  ),
+  range: rate(
+    'ranges of 10,000 keys a second',
+    ['quorate-etcd', 'etcd'],
+    rateOf(spread('list', 1)),
+  ),
+  // With slices, a system would write its backlog to the disk in the turns of the others.
+  values: rate(
+    'puts of 100 KB a second, 16 outstanding',
+    bothClients,
+    rateOf(spread('put', 16, { valueBytes: 100_000 }), false),
+  ),
+  // A slice would have too few round trips.
+  'far-put': cost('30 ms apart: one put, ms', minimal, latencyOf(spread('put', 1)), distant),
+  'far-read': cost(
+    '30 ms apart: one read, ms',
+    ['quorate', 'etcd'],
+    latencyOf(spread('get', 1)),
+    distant,
+  ),
+  'far-puts': rate(
+    '30 ms apart: puts a second, 256 outstanding',
+    minimal,
+    rateOf(spread('put', 256), false),
+    distant,
+  ),
+  cpu: cost('CPU of an idle server, % of a core', minimal, idleCpu, fresh),
+  memory: cost('memory of an idle server, MiB', minimal, idleMemory, fresh),
+  stopped: cost('pause if the leader stops cleanly, ms', minimal, pauseAfter('SIGTERM'), fresh),
+  killed: cost('pause if the leader is killed, ms', minimal, pauseAfter('SIGKILL'), fresh),
+  silent: cost('pause if the leader falls silent, ms', minimal, pauseAfter('SIGSTOP'), fresh),
+} as const satisfies Record<string, Row>;
+
+/** The name of a row in the setting ONLY. */
+export type RowId = keyof typeof rows;
+
+/** Whether a row measures this system. The baseline takes part wherever Quorate does. */
+export function isIn(row: Row, system: System): boolean {
+  return row.systems.includes(ownSystemOf(system));
+}
+
+function ownSystemOf(system: System): System {
+  return system.replace('baseline', 'quorate') as System;
+}

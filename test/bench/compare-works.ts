@@ -1,146 +1,111 @@
 /**
- * The measurements of the comparison that are more than a steady load.
+ * How the comparison measures: a steady load, an idle cluster, and the loss of a leader.
  */
 
 import { setTimeout } from 'node:timers/promises';
 import { nowMicros } from './load-messages.ts';
-import { LoadProcess } from './load-process.ts';
 import type { LoadedCluster } from './loaded-cluster.ts';
-import { type Figures, figuresOf, medianOf, recordBytes, spread } from './points.ts';
-import { anonymousMiB, cpuSeconds, Peak } from './process-cost.ts';
-import { connectBuilt } from './quorate-client.ts';
-import { fill, followAll, readAll } from './storage-records.ts';
+import { medianOf, type Point, recordBytes, type Sample } from './points.ts';
+import { cpuSeconds, residentMiB } from './process-cost.ts';
+import { turns } from './turns.ts';
 
-const million = 1_000_000;
+/** How much is measured. */
+export interface Effort {
+  /** How long a load is measured. Warm-ups and idle times are multiples of it. */
+  readonly seconds: number;
+  /** How often a leader is lost in each way. */
+  readonly losses: number;
+}
 
-/** A new cluster compiles code and collects garbage for a while. Then its idle time is measured. */
-const idleSeconds = { before: 30, measured: 15 };
+/** What a row has found with one system. */
+export interface Finding {
+  readonly figure: number;
+  /** The same figure for each slice, loss or server. */
+  readonly parts: readonly number[];
+  /** The latencies and costs of a steady load. */
+  readonly sample?: Sample;
+}
 
-/** How often the leader is killed in each round. */
-const kills = 3;
+/** Measures one system. */
+export type Take = (loaded: LoadedCluster, effort: Effort) => Promise<Finding>;
 
-/** The cluster for `leave` and `restart`. */
-export const crowded = { servers: 3, prepare: (loaded: LoadedCluster) => loaded.warmUp() };
+/** The turn of one system. The speed of a shared host changes within seconds. */
+const sliceSeconds = 0.4;
 
-/** After a fill, both systems need about this many rounds of `kubernetes` to settle. */
-const settlingRounds = 4;
+/** A load runs for this share of its measured time before it is measured. */
+const warmShare = 0.5;
 
-/** The cluster for `kubernetes`, with a million objects of 1 KB. */
-export const withObjects = {
-  isSlow: true,
-  prepare: async (loaded: LoadedCluster): Promise<void> => {
-    await loaded.fill(million, 1024);
-    for (let round = 0; round < settlingRounds; round++) await kubernetes(loaded);
-  },
+/** The CPU time of idle servers is counted for so many times the seconds of a load. */
+const idleTimes = 7.5;
+
+/** The rate of a steady load. @param isSliced false: each system has one turn */
+export function rateOf(point: Point, isSliced = true): Take {
+  return async (loaded, { seconds }) => {
+    const slices = isSliced ? Math.ceil(seconds / sliceSeconds) : 1;
+    const warmMillis = 1000 * warmShare * seconds;
+    const sample = await loaded.measure(point, { seconds, warmMillis, slices });
+    // A system that has answered nothing is not beaten: its measurement has failed.
+    if (sample.operations === 0) throw new Error(`no answer within ${seconds} s`);
+    return { figure: sample.perSecond, parts: sample.sliceRates, sample };
+  };
+}
+
+/** The median latency of a steady load, milliseconds. */
+export function latencyOf(point: Point): Take {
+  return async (loaded, effort) => {
+    const { sample } = (await rateOf(point, false)(loaded, effort)) as Required<Finding>;
+    return { figure: sample.p50 / 1000, parts: [], sample };
+  };
+}
+
+/** The CPU time of a server without clients, per cent of a core. */
+export const idleCpu: Take = async ({ pids }, { seconds }) => {
+  const spent = (): number[] => pids.map((pid) => cpuSeconds([pid]) ?? Number.NaN);
+  const before = spent();
+  await setTimeout(1000 * idleTimes * seconds);
+  const used = spent().map((after, at) => after - (before[at] as number));
+  return meanOf(used.map((one) => (100 * one) / (idleTimes * seconds)));
 };
 
-/** Latency of updates, with lists, watches, leases and a compaction beside them. */
-export async function kubernetes(loaded: LoadedCluster): Promise<Figures> {
-  const point = spread('', 'kubernetes', 3, { beginsPerSecond: 200 });
-  using memory = new Peak(() => Math.max(...loaded.pids.map(anonymousMiB)), 250);
-  const sample = await loaded.measure(point, 25);
-  const cpuPercent = ((sample.serverMicros ?? Number.NaN) * sample.perSecond) / 3 / 10_000;
-  return { ...figuresOf(sample, point), cpuPercent, memoryMiB: memory.take() };
+/** The memory of a server, MiB. */
+export const idleMemory: Take = async ({ pids }) => meanOf(residentMiB(pids) ?? []);
+
+function meanOf(parts: readonly number[]): Finding {
+  return { figure: parts.reduce((sum, one) => sum + one, 0) / parts.length, parts };
 }
 
-/** The 99th percentile of a steady client: beside 1,000 idle ones, and while they all leave. */
-export function leave(loaded: LoadedCluster): Promise<Figures> {
-  return withCrowd(loaded, 0, async (crowd) => {
-    const point = spread('', 'append', 3, { beginsPerSecond: 500 });
-    const before = await loaded.measure(point, 2, 2000);
-    let left: Promise<unknown> = Promise.resolve();
-    const during = await loaded.measure(point, 2, 500, {
-      begins: () => {
-        left = crowd.report({ type: 'leave' }, 'left');
-      },
-    });
-    await left;
-    return { p99Before: before.p99 / 1000, p99: during.p99 / 1000 };
-  });
-}
+/** SIGSTOP silences a process and leaves its connections open, as a power failure does. */
+type Loss = 'SIGKILL' | 'SIGTERM' | 'SIGSTOP';
 
-/** Kills all servers under 1,000 clients, and starts them. Measures from that start until each
- * client has the answer to a write that it began afterwards. */
-export function restart(loaded: LoadedCluster): Promise<Figures> {
-  return withCrowd(loaded, 5, async (crowd) => {
-    const { cluster } = loaded;
-    await setTimeout(3000);
-    await Promise.all(cluster.servers.map((server) => server.end('SIGKILL')));
-    const atMicros = nowMicros();
-    const [resumed] = await Promise.all([
-      crowd.report({ type: 'restarted', atMicros }, 'resumed'),
-      cluster.start(),
-    ]);
-    return { seconds: (resumed.atMicros - atMicros) / million };
-  });
-}
-
-/** Runs work beside 1,000 clients in a process of their own. */
-async function withCrowd(
-  loaded: LoadedCluster,
-  writesPerSecond: number,
-  work: (crowd: LoadProcess) => Promise<Figures>,
-): Promise<Figures> {
-  const crowd = new LoadProcess();
-  try {
-    const place = { system: loaded.contender.system, targets: await loaded.targets(), recordBytes };
-    await crowd.report({ type: 'crowd', clients: 1000, writesPerSecond, ...place }, 'gathered');
-    return await work(crowd);
-  } finally {
-    await crowd.finish();
-  }
-}
-
-/** CPU and memory of a new server without clients. */
-export async function idle(loaded: LoadedCluster): Promise<Figures> {
-  const { pids } = loaded;
-  await setTimeout(1000 * idleSeconds.before);
-  const before = cpuSeconds(pids) ?? Number.NaN;
-  await setTimeout(1000 * idleSeconds.measured);
-  const seconds = (cpuSeconds(pids) ?? Number.NaN) - before;
-  const cpuPercent = (100 * seconds) / idleSeconds.measured / pids.length;
-  return { cpuPercent, memoryMiB: loaded.memory };
-}
-
-/** The time from a kill of the leader to the next write, and the longest pause at a clean stop. */
-export async function failover(loaded: LoadedCluster): Promise<Figures> {
-  const times: number[] = [];
-  while (times.length < kills) times.push((await loseLeader(loaded, 'SIGKILL')).resumedMillis);
-  const { gapMillis } = await loseLeader(loaded, 'SIGTERM');
-  return { killedMillis: medianOf(times), stoppedMillis: gapMillis };
+/** The longest time without an answer to a put when the leader gets this signal, milliseconds. */
+export function pauseAfter(signal: Loss): Take {
+  return async (loaded, { losses }) => {
+    const parts: number[] = [];
+    while (parts.length < losses) parts.push(await turns.run(() => loseLeader(loaded, signal)));
+    return { figure: medianOf(parts), parts };
+  };
 }
 
 /** Ends the leader under a light load, waits for the next write, and starts the server again. */
-async function loseLeader(loaded: LoadedCluster, signal: 'SIGKILL' | 'SIGTERM') {
+async function loseLeader(loaded: LoadedCluster, signal: Loss): Promise<number> {
   const { contender, cluster, load } = loaded;
+  const all = await loaded.targets();
   const leader = await cluster.leader();
-  const targets = await loaded.targets();
-  const { system } = contender;
-  await load.report({ type: 'pace', system, targets, everyMillis: 5, recordBytes }, 'paced');
-  // The end is to meet every phase of the heartbeats, and a client that has found the leader.
-  await setTimeout(300 + Math.random() * 200);
-  const atMicros = nowMicros();
-  const ended = leader.end(signal);
-  const resumed = await load.report({ type: 'killed', atMicros }, 'resumed');
-  await ended;
-  const { gapMicros } = await load.report({ type: 'stop' }, 'stopped');
-  await leader.start();
-  await cluster.level();
-  return { resumedMillis: (resumed.atMicros - atMicros) / 1000, gapMillis: gapMicros / 1000 };
-}
-
-/** How fast `read` and `follow` return a million records. */
-export async function stream(loaded: LoadedCluster): Promise<Figures> {
-  const client = await connectBuilt({ targets: await loaded.targets(), timeoutMillis: 60_000 });
-  await fill(client, million);
-  const rateOf = async (read: typeof readAll): Promise<number> => {
-    // The first pass has its code compiled.
-    await read(client, million);
-    const begunAt = performance.now();
-    await read(client, million);
-    return (million * recordBytes) / 1000 / (performance.now() - begunAt);
-  };
-  const figures = { readMBs: await rateOf(readAll), followMBs: await rateOf(followAll) };
-  await client.close();
-  return figures;
+  // A minimal client would never leave a silent server. So there, all clients stay at a follower.
+  const isTied = signal === 'SIGSTOP';
+  const place = { system: contender.system, targets: all.slice(isTied ? 1 : 0), ca: cluster.ca };
+  const pace = { operation: 'put', everyMillis: 5, recordBytes, isTied } as const;
+  await load.report({ type: 'pace', ...place, ...pace }, 'paced');
+  // The loss is to meet every phase of the heartbeats.
+  await setTimeout(300 + Math.random() * 1000);
+  try {
+    if (signal === 'SIGSTOP') process.kill(leader.pid, signal);
+    else await leader.end(signal);
+    await load.report({ type: 'killed', atMicros: nowMicros() }, 'resumed');
+    return (await load.report({ type: 'stop' }, 'stopped')).gapMicros / 1000;
+  } finally {
+    if (signal === 'SIGSTOP') await leader.end('SIGKILL');
+    await leader.start();
+    await cluster.level();
+  }
 }

@@ -8,19 +8,15 @@ import type { Contender } from './peers/cluster.ts';
 import { etcd } from './peers/etcd-cluster.ts';
 import { zookeeper } from './peers/zookeeper-cluster.ts';
 import { baselineBuild } from './quorate-client.ts';
-import { baseline, quorate, quorateAs } from './quorate-cluster.ts';
+import { baseline, quorate } from './quorate-cluster.ts';
 import type { Settings } from './settings.ts';
 
-/** Quorate, its two peers, Quorate with their clients, and the baseline if there is one. */
+/** Quorate, the two peers whose clients it serves, and the baseline if there is one. */
 export const everyContender: readonly Contender[] = [
   quorate,
   etcd,
   zookeeper,
-  quorateAs(etcd),
-  quorateAs(zookeeper),
-  ...(baselineBuild === null
-    ? []
-    : [baseline, quorateAs(etcd, baseline), quorateAs(zookeeper, baseline)]),
+  ...(baselineBuild === null ? [] : [baseline]),
 ];
 
 /** Those that the setting SYSTEMS names; all if it is not given. */
@@ -39,11 +35,18 @@ export function installedOf(chosen: readonly Contender[]): readonly Contender[] 
 
 /** Describes the machine and the systems. @returns these lines @throws Error if none is
  * installed */
-export function introduce(chosen: readonly Contender[], reporter: Reporter): readonly string[] {
+export function introduce(
+  chosen: readonly Contender[],
+  reporter: Reporter,
+  hasTls = false,
+): readonly string[] {
   const lines = machineLines(describeMachine()).concat(
     chosen.map(({ name, about }) => {
       return about() ?? `${name} is not installed here: left out (bin/install-tools.sh bench)`;
     }),
+    hasTls
+      ? 'All connections are encrypted: by TLS, or among Quorate and its library by the secret'
+      : 'No TLS: only Quorate encrypts, among its servers and to its library',
   );
   for (const line of lines) reporter.say(line);
   if (installedOf(chosen).length === 0) throw new Error('nothing to measure');
@@ -51,6 +54,6 @@ export function introduce(chosen: readonly Contender[], reporter: Reporter): rea
 }
 
 /** The order of a round: each round begins with another system. */
-export function inTurn(contenders: readonly Contender[], round: number): readonly Contender[] {
-  return contenders.map((_, n) => contenders[(n + round) % contenders.length] as Contender);
+export function inTurn<T>(systems: readonly T[], round: number): readonly T[] {
+  return systems.map((_, n) => systems[(n + round) % systems.length] as T);
 }

@@ -32,9 +32,7 @@ const ids = settings.some(
 );
 const features = all.filter(({ id }) => ids.includes(id));
 const rounds = settings.whole('ROUNDS', 1);
-// Each feature brings its own client, so "Quorate as etcd" is not needed.
-const systems = everyContender.filter(({ system }) => !system.includes('-'));
-const chosen = chosenOf(systems, settings);
+const chosen = chosenOf(everyContender, settings);
 settings.endIfFaulty('bench-features');
 
 /** The milliseconds of each round, by system and feature. NaN: it has failed. */

@@ -3,32 +3,28 @@
  * that takes it (a leader, when it is named first), and many calls on their way.
  */
 
-/** Whom a load speaks to. `quorate-etcd`: Quorate, with the client that etcd gets. `skeleton`: the
- * bare limit, see skeleton/server.ts. `baseline`: the build of Quorate that BASELINE names. */
-export type System = (typeof systems)[number];
+/** The servers and the client of a load. A peer's name alone stands for its minimal client, and
+ * `-npm` for its usual one. `quorate-etcd`: Quorate, with the client that etcd gets. `baseline`:
+ * the build of Quorate that BASELINE names. `skeleton`: the bare limit, see skeleton/server.ts. */
+export type System = Build | PeerClient | `${Build}-${ServedClient}` | 'skeleton';
 
-/** All of them. */
-export const systems = [
-  'quorate',
-  'quorate-etcd',
-  'quorate-zookeeper',
-  'baseline',
-  'baseline-etcd',
-  'baseline-zookeeper',
-  'etcd',
-  'zookeeper',
-  'skeleton',
-] as const;
+/** A build of Quorate. */
+export type Build = 'quorate' | 'baseline';
+
+/** The clients of peers that Quorate serves too. */
+export type ServedClient = `${'etcd' | 'zookeeper'}${'' | '-npm'}`;
+
+/** The clients of all peers. */
+export type PeerClient = ServedClient | 'nats' | 'nats-npm';
 
 /** A client of one system. Calls reject when the system rejects or the connection breaks. */
 export interface LoadClient {
-  /** Keeps one more value, by what the system has for it: a log appends, a tree of keys puts. */
-  append(value: Uint8Array): Promise<unknown>;
-  /** Keeps all of them or none: a batch of a log, a transaction of a tree of keys; null where a
-   * system has no such call. */
-  readonly appendBatch: ((values: readonly Uint8Array[]) => Promise<unknown>) | null;
+  /** Appends a record to a stream; missing where a system has no streams. */
+  append?(value: Uint8Array): Promise<unknown>;
+  /** Appends all of them or none; missing where this client cannot. */
+  appendBatch?(values: readonly Uint8Array[]): Promise<unknown>;
   put(key: number, value: Uint8Array): Promise<unknown>;
-  /** The length of the value, or of the reply that holds it. */
+  /** The length of the value, or of the reply that holds it. Rejects if the client cannot read. */
   get(key: number, isLinearizable: boolean): Promise<number>;
   /** Holds a lock, or only its lease, for 10 s at a time until the client is closed; missing where
    * this client cannot. @returns a signal that is aborted when it is lost */
@@ -60,6 +56,9 @@ export function directoryKey(key: number): string {
 export interface ClientOptions {
   /** `host:port`, each. */
   readonly targets: readonly string[];
+  /** The servers' certificate, as PEM. Quorate's client ignores it, because it encrypts with the
+   * cluster's secret. @default no TLS */
+  readonly ca?: string | undefined;
   /** Stay at the first target, the leader. */
   readonly isTied: boolean;
   /** Of Quorate's client alone; null: its default. */
@@ -75,3 +74,11 @@ export type Connect = (options: ClientOptions) => Promise<LoadClient>;
 
 /** Keys that loads choose from. */
 export const keys = 1000;
+
+/** The name that the servers' certificate has. TLS does not allow an address in its place. */
+export const serverName = 'localhost';
+
+/** Stands for `get` in a client that has no linearizable read. */
+export function cannotRead(): Promise<never> {
+  return Promise.reject(new Error('this client has no linearizable read'));
+}

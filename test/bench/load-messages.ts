@@ -10,18 +10,13 @@ interface LoadPlace {
   readonly system: System;
   /** `host:port`, the leader first. */
   readonly targets: readonly string[];
+  /** The servers' certificate, as PEM. @default no TLS */
+  readonly ca?: string | undefined;
   readonly recordBytes: number;
 }
 
-/** `list` reads 10,000 keys. `notify` puts a key and waits until 1,000 watchers have the event.
- * For `kubernetes`, see kubernetes-load.ts. */
-type DirectoryOperation = 'list' | 'notify' | 'kubernetes';
-
-/** Puts so many keys into the directory. Answered by `filled`. */
-export interface FillOrder extends LoadPlace {
-  readonly type: 'fill';
-  readonly keys: number;
-}
+/** `list` reads 10,000 keys. `notify` puts a key and waits until 1,000 watchers have the event. */
+type DirectoryOperation = 'list' | 'notify';
 
 /** Work for one point of a table. */
 export interface LoadOrder extends LoadPlace {
@@ -40,9 +35,6 @@ export interface LoadOrder extends LoadPlace {
   readonly isSpread: boolean;
   /** Operations on their way at once, of all clients together. */
   readonly outstanding: number;
-  /** An open loop (loops.ts): so many operations begin a second, whatever became of those before.
-   * Null: a closed one, with `outstanding` on their way. */
-  readonly beginsPerSecond: number | null;
   /** Records of one `batch`. */
   readonly batchRecords: number;
   /** Null: the client's default. */
@@ -55,44 +47,31 @@ export interface LoadOrder extends LoadPlace {
   readonly goesOn: boolean;
 }
 
-/** A light load that goes on until `stop`: an append begins every so often, come what may. */
+/** A light load that goes on until `stop`: a write begins every so often, come what may. */
 export interface PaceOrder extends LoadPlace {
   readonly type: 'pace';
+  readonly operation: 'append' | 'put';
+  /** The client stays at its server while that serves. @default false */
+  readonly isTied?: boolean;
   readonly everyMillis: number;
-}
-
-/** Clients that stay (crowd.ts). Answered by `gathered`, once each of them has written. */
-interface CrowdOrder extends LoadPlace {
-  readonly type: 'crowd';
-  readonly clients: number;
-  /** Of each client; 0: they are idle. */
-  readonly writesPerSecond: number;
 }
 
 /** To the load process. */
 export type LoadCommand =
   | LoadOrder
-  | FillOrder
   | PaceOrder
-  /** Answered by `resumed`, once an append that began after this moment was acknowledged. */
+  /** Answered by `resumed`, once a write that began after this moment was acknowledged. */
   | { readonly type: 'killed'; readonly atMicros: number }
   | { readonly type: 'stop' }
   /** Answered by `rests`, once the last load has nothing on its way. */
-  | { readonly type: 'rest' }
-  | CrowdOrder
-  /** Answered by `resumed`, once each of the crowd has written after this moment. */
-  | { readonly type: 'restarted'; readonly atMicros: number }
-  /** The crowd closes its clients. Answered by `left`. */
-  | { readonly type: 'leave' };
+  | { readonly type: 'rest' };
 
-/** What a load measured. Latencies are microseconds; in an open loop from when each was due. */
+/** What a load measured. Latencies are microseconds. */
 export interface LoadResult {
   readonly operations: number;
   readonly seconds: number;
   readonly p50: number;
   readonly p99: number;
-  readonly p999: number;
-  readonly max: number;
   /** CPU of the load process in the measured time, user and system. */
   readonly cpuMicros: number;
 }
@@ -102,16 +81,13 @@ export type LoadNews =
   /** The measured time begins, or ends: whoever counts CPU of servers looks now. */
   | { readonly type: 'begins' }
   | { readonly type: 'ends'; readonly result: LoadResult }
-  | { readonly type: 'filled' }
   | { readonly type: 'rests' }
   /** The paced load has its first acknowledgement. */
   | { readonly type: 'paced' }
-  | { readonly type: 'gathered' }
-  | { readonly type: 'left' }
   | { readonly type: 'resumed'; readonly atMicros: number }
   | {
       readonly type: 'stopped';
-      /** Appends that were rejected, or lost with a connection. */
+      /** Writes that were rejected, or lost with a connection. */
       readonly failed: number;
       /** The longest time without an acknowledgement. */
       readonly gapMicros: number;

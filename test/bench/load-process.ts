@@ -42,7 +42,7 @@ export class LoadProcess {
 
   /** Sends a command and waits for the news that answers it. @throws Error when the load fails. */
   report<T extends LoadNews['type']>(command: LoadCommand, answer: T): Promise<NewsOf<T>> {
-    return this.#expect(answer, command.type === 'fill' ? 900_000 : 120_000, command);
+    return this.#expect(answer, 60_000, command);
   }
 
   end(): void {

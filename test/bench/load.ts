@@ -5,37 +5,35 @@
  */
 
 import { randomFillSync } from 'node:crypto';
-import { Crowd } from './crowd.ts';
 import { Histogram } from './histogram.ts';
-import { KubernetesLoad } from './kubernetes-load.ts';
 import {
+  type Build,
   type Connect,
   type DirectoryCalls,
   keys,
   type LoadClient,
+  type PeerClient,
   type System,
 } from './load-client.ts';
-import {
-  type FillOrder,
-  type LoadCommand,
-  type LoadNews,
-  type LoadOrder,
-  nowMicros,
-} from './load-messages.ts';
-import { ClosedLoop, OpenLoop, type Operate } from './loops.ts';
+import type { LoadCommand, LoadNews, LoadOrder } from './load-messages.ts';
+import { ClosedLoop, type Operate } from './loops.ts';
 import { Pace } from './pace.ts';
 
-const connects: Record<System, () => Promise<Connect>> = {
+const connects: Record<Build | PeerClient | 'skeleton', () => Promise<Connect>> = {
   quorate: async () => (await import('./quorate-client.ts')).connectQuorate,
-  'quorate-etcd': () => connects.etcd(),
-  'quorate-zookeeper': () => connects.zookeeper(),
   baseline: async () => (await import('./quorate-client.ts')).connectBaseline,
-  'baseline-etcd': () => connects.etcd(),
-  'baseline-zookeeper': () => connects.zookeeper(),
   etcd: async () => (await import('./peers/etcd-client.ts')).connectEtcd,
+  'etcd-npm': async () => (await import('./peers/etcd-npm.ts')).connectEtcd3,
   zookeeper: async () => (await import('./peers/zookeeper-client.ts')).connectZooKeeper,
+  'zookeeper-npm': async () => (await import('./peers/zookeeper-npm.ts')).connectNodeZooKeeper,
+  nats: async () => (await import('./peers/nats-client.ts')).connectNats,
+  'nats-npm': async () => (await import('./peers/nats-npm.ts')).connectNatsJs,
   skeleton: async () => (await import('./skeleton/client.ts')).connectSkeleton,
 };
+
+function connectOf(system: System): Promise<Connect> {
+  return connects[system.replace(/^(quorate|baseline)-/, '') as keyof typeof connects]();
+}
 
 /** Of ten operations of a mixed load one writes. */
 const mixedEvery = 10;
@@ -45,11 +43,7 @@ const listedKeys = 10_000;
 const watchers = 1000;
 
 /** Clients that connect at the same moment. */
-const connectingMax = 1000;
-
-/** Keys in one transaction of a `FillOrder`, and transactions on their way. */
-const keysTogether = 100;
-const keyLanes = 12;
+const connectingMax = 100;
 
 /** Watchers that have not got the last event yet, and who waits for them. */
 const awaited = { watchers: 0, done: (): void => {} };
@@ -57,6 +51,11 @@ const awaited = { watchers: 0, done: (): void => {} };
 /** A system gets only the work that it takes, so its client has the calls for that. */
 function directoryOf({ directory }: LoadClient): Required<DirectoryCalls> {
   return directory as Required<DirectoryCalls>;
+}
+
+/** The same holds for the calls of streams. */
+function streamsOf(client: LoadClient): Required<Pick<LoadClient, 'append' | 'appendBatch'>> {
+  return client as Required<LoadClient>;
 }
 
 function report(news: LoadNews): void {
@@ -83,12 +82,10 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
   };
   switch (operation) {
     case 'append':
-      return () => client.append(value);
+      return () => streamsOf(client).append(value);
     case 'batch': {
       const batch = recordsOf(batchRecords, recordBytes);
-      const { appendBatch } = client;
-      if (appendBatch === null) throw new Error('this system has no batches');
-      return () => appendBatch(batch);
+      return () => streamsOf(client).appendBatch(batch);
     }
     case 'put':
       return () => client.put(key(), value);
@@ -105,8 +102,6 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
         const notified = new Promise<void>((done) => Object.assign(awaited, { watchers, done }));
         return Promise.all([directoryOf(client).put(0, value), notified]);
       };
-    case 'kubernetes':
-      throw new Error('this load has clients of its own');
     case 'mixed': {
       let turn = Math.floor(Math.random() * mixedEvery);
       return () => {
@@ -117,16 +112,14 @@ function laneOf(client: LoadClient, order: LoadOrder): Operate {
   }
 }
 
-async function connectAll(
-  order: Pick<LoadOrder, 'system' | 'targets' | 'clients' | 'isSpread' | 'groupRecordsMax'>,
-): Promise<readonly LoadClient[]> {
-  const { system, targets, clients, isSpread, groupRecordsMax } = order;
-  const connect = await connects[system]();
+async function connectAll(order: LoadOrder): Promise<readonly LoadClient[]> {
+  const { system, targets, ca, clients, isSpread, groupRecordsMax } = order;
+  const connect = await connectOf(system);
   const turned = (by: number): readonly string[] => [
     ...targets.slice(by % targets.length),
     ...targets.slice(0, by % targets.length),
   ];
-  const options = { isTied: isSpread, groupRecordsMax, closed: () => {} };
+  const options = { ca, isTied: isSpread, groupRecordsMax, closed: () => {} };
   const all: LoadClient[] = [];
   while (all.length < clients) {
     const length = Math.min(connectingMax, clients - all.length);
@@ -164,7 +157,7 @@ async function prepare(clients: readonly LoadClient[], order: LoadOrder): Promis
     await each(watchers, (client) => directoryOf(client).watch(changed));
   } else {
     // The first write of a client may open its session.
-    await each(clients.length, (client) => client.append(value));
+    await each(clients.length, (client) => laneOf(client, order)());
   }
 }
 
@@ -182,23 +175,20 @@ function lanesOf(clients: readonly LoadClient[], order: LoadOrder): readonly Ope
 }
 
 async function openLoad(order: LoadOrder) {
-  const kubernetes = order.operation === 'kubernetes' ? new KubernetesLoad(order.targets) : null;
-  const clients = kubernetes ? [] : await connectAll(order);
-  await (kubernetes ? kubernetes.start() : prepare(clients, order));
-  const lanes = kubernetes ? [kubernetes.update] : lanesOf(clients, order);
-  return { kubernetes, clients, lanes, histogram: new Histogram(), seconds: 0, cpuMicros: 0 };
+  const clients = await connectAll(order);
+  await prepare(clients, order);
+  const lanes = lanesOf(clients, order);
+  return { clients, lanes, histogram: new Histogram(), seconds: 0, cpuMicros: 0 };
 }
 
 /** The load of which a further slice will come. */
 let paused: Awaited<ReturnType<typeof openLoad>> | null = null;
 
 async function load(order: LoadOrder): Promise<void> {
-  const { beginsPerSecond } = order;
   const open = paused ?? (await openLoad(order));
-  const { kubernetes, clients, lanes, histogram } = open;
+  const { clients, lanes, histogram } = open;
   paused = order.goesOn ? open : null;
-  const loop =
-    beginsPerSecond === null ? new ClosedLoop(lanes) : new OpenLoop(lanes, beginsPerSecond);
+  const loop = new ClosedLoop(lanes);
   await loop.run(order.warmMillis, null);
   report({ type: 'begins' });
   const cpuBefore = process.cpuUsage();
@@ -207,31 +197,12 @@ async function load(order: LoadOrder): Promise<void> {
   open.seconds += (performance.now() - begunAt) / 1000;
   const { user, system } = process.cpuUsage(cpuBefore);
   open.cpuMicros += user + system;
-  await kubernetes?.end();
-  const [p50, p99, p999] = [histogram.at(0.5), histogram.at(0.99), histogram.at(0.999)];
-  const [{ count: operations, max }, { seconds, cpuMicros }] = [histogram, open];
-  report({ type: 'ends', result: { operations, seconds, p50, p99, p999, max, cpuMicros } });
+  const { seconds, cpuMicros } = open;
+  const latencies = { p50: histogram.at(0.5), p99: histogram.at(0.99) };
+  const result = { operations: histogram.count, seconds, cpuMicros, ...latencies };
+  report({ type: 'ends', result });
   await loop.end();
   if (!order.goesOn) await Promise.all(clients.map((client) => client.close()));
-}
-
-async function fill(order: FillOrder): Promise<void> {
-  const spread = { clients: order.targets.length, isSpread: true, groupRecordsMax: null };
-  const clients = await connectAll({ ...order, ...spread });
-  const [value] = recordsOf(1, order.recordBytes) as [Uint8Array];
-  let done = 0;
-  const lane = async (_: unknown, at: number): Promise<void> => {
-    const directory = directoryOf(clients[at % clients.length] as LoadClient);
-    while (done < order.keys) {
-      const length = Math.min(keysTogether, order.keys - done);
-      const batch = Array.from({ length }, () => done++);
-      await directory.putAll(batch, value);
-    }
-  };
-  await Promise.all(Array.from({ length: keyLanes }, lane));
-  await Promise.all(clients.map((client) => client.get(0, true)));
-  await Promise.all(clients.map((client) => client.close()));
-  report({ type: 'filled' });
 }
 
 function failed(error: unknown): void {
@@ -240,34 +211,22 @@ function failed(error: unknown): void {
 }
 
 let pace: Pace | null = null;
-let crowd: Crowd | null = null;
 
 /** The last load. The next one begins when its clients are closed. */
 let loading = Promise.resolve();
 
 async function obey(command: LoadCommand): Promise<void> {
-  if (command.type === 'load' || command.type === 'fill') {
-    loading = loading.then(() => (command.type === 'load' ? load(command) : fill(command)));
+  if (command.type === 'load') {
+    loading = loading.then(() => load(command));
     return loading;
   }
   if (command.type === 'rest') return loading.then(() => report({ type: 'rests' }));
   if (command.type === 'killed') return pace?.killed(command.atMicros);
   if (command.type === 'stop') return pace?.stop();
-  if (command.type === 'leave') return crowd?.leave().then(() => report({ type: 'left' }));
-  if (command.type === 'restarted') {
-    await crowd?.haveWritten(command.atMicros);
-    return report({ type: 'resumed', atMicros: nowMicros() });
-  }
   const [record] = recordsOf(1, command.recordBytes) as [Uint8Array];
-  if (command.type === 'pace') {
-    pace = await Pace.start(command, { connect: await connects[command.system](), record, report });
-    return;
-  }
-  const clients = await connectAll({ ...command, isSpread: false, groupRecordsMax: null });
-  await Promise.all(clients.map((client) => client.append(record)));
-  crowd = new Crowd(clients);
-  if (command.writesPerSecond > 0) crowd.write(record, command.writesPerSecond);
-  report({ type: 'gathered' });
+  const write = (client: LoadClient): Promise<unknown> =>
+    command.operation === 'put' ? client.put(0, record) : streamsOf(client).append(record);
+  pace = await Pace.start(command, { connect: await connectOf(command.system), write, report });
 }
 
 process.on('message', (command: LoadCommand) => {

@@ -1,5 +1,5 @@
 /**
- * The load behind fail-overs: an open loop, in which an append begins every so often, so that a
+ * The load behind fail-overs: an open loop, in which a write begins every so often, so that a
  * pause of the cluster does not slow it. Quorate's client finds the next leader itself; of the
  * other systems a client that loses its server goes to the next one at once, and on until one takes
  * it.
@@ -14,7 +14,7 @@ const retryMillis = 5;
 /** What a paced load works with. */
 interface PaceDeps {
   readonly connect: Connect;
-  readonly record: Uint8Array;
+  readonly write: (client: LoadClient) => Promise<unknown>;
   readonly report: (news: LoadNews) => void;
 }
 
@@ -26,13 +26,13 @@ export class Pace {
   /** Null while no server takes the client. */
   #client: LoadClient | null = null;
   #target = 0;
-  #appends = 0;
+  #writes = 0;
   #failed = 0;
   /** The longest time without an acknowledgement, and the last one. */
   #gapMicros = 0;
   #lastAt = 0;
   #isStopped = false;
-  /** A kill that waits for the first append begun behind it. */
+  /** A kill that waits for the first write begun behind it. */
   #killedAt: number | null = null;
 
   private constructor(order: PaceOrder, deps: PaceDeps) {
@@ -49,13 +49,13 @@ export class Pace {
 
   #begin(): void {
     this.#timer = setInterval(() => {
-      this.#append().catch(() => {
+      this.#write().catch(() => {
         this.#failed += 1;
       });
     }, this.#order.everyMillis);
   }
 
-  /** Only appends that begin from now on are taken for an answer. */
+  /** Only writes that begin from now on are taken for an answer. */
   killed(atMicros: number): void {
     this.#killedAt = atMicros;
   }
@@ -63,7 +63,7 @@ export class Pace {
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     // Quorate answers appends in the order of the calls: behind this one none is on its way.
-    await this.#append().catch(() => {
+    await this.#write().catch(() => {
       this.#failed += 1;
     });
     this.#isStopped = true;
@@ -73,9 +73,9 @@ export class Pace {
   }
 
   async #connect(): Promise<void> {
-    const { targets } = this.#order;
+    const { targets, ca, isTied = false } = this.#order;
     const turned = [...targets.slice(this.#target), ...targets.slice(0, this.#target)];
-    const options = { targets: turned, isTied: false, groupRecordsMax: null };
+    const options = { targets: turned, ca, isTied, groupRecordsMax: null };
     let isOpen = false;
     const closed = (): void => {
       if (!isOpen) return;
@@ -96,14 +96,14 @@ export class Pace {
     void this.#connect();
   }
 
-  async #append(): Promise<void> {
+  async #write(): Promise<void> {
     const begunAt = nowMicros();
     if (this.#client === null) throw new Error('no server takes this client');
-    await this.#client.append(this.#deps.record);
+    await this.#deps.write(this.#client);
     const { report } = this.#deps;
     const atMicros = nowMicros();
-    this.#appends += 1;
-    if (this.#appends === 1) report({ type: 'paced' });
+    this.#writes += 1;
+    if (this.#writes === 1) report({ type: 'paced' });
     else this.#gapMicros = Math.max(this.#gapMicros, atMicros - this.#lastAt);
     this.#lastAt = atMicros;
     if (this.#killedAt === null || begunAt < this.#killedAt) return;

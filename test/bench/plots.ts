@@ -3,31 +3,29 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { medianOf } from './points.ts';
 
 /** People with colour blindness can tell these apart (Okabe and Ito, 2008). */
 const colours = ['#0072b2', '#e69f00', '#009e73'];
 
-/** Draws ratios as bars from 1, the largest first. @throws Error if gnuplot is not installed */
-export function barChart(
-  label: string,
-  bars: readonly { readonly label: string; readonly values: readonly number[] }[],
-): string {
-  const rows = bars
-    .toSorted((one, other) => medianOf(one.values) - medianOf(other.values))
-    .map(({ label: name, values }, at) => {
-      const median = medianOf(values);
-      const colour = `0x${colours[median < 1 ? 1 : 0]?.slice(1)}`;
-      return [at, median, Math.min(...values), Math.max(...values), colour, `"${name}"`].join(' ');
-    });
+/** A ratio, and what it compares. */
+export interface Bar {
+  readonly label: string;
+  readonly ratio: number;
+}
+
+/** Draws ratios as bars from 1, the first at the top. @throws Error if gnuplot is not installed */
+export function barChart(label: string, bars: readonly Bar[]): string {
+  const rows = bars.toReversed().map(({ label: name, ratio }, at) => {
+    const colour = `0x${colours[ratio < 1 ? 1 : 0]?.slice(1)}`;
+    return [at, ratio, colour, `"${name}"`].join(' ');
+  });
   const script = [
     `set terminal svg size 960,${70 + 19 * rows.length} font 'sans-serif,12' background 'white'`,
     `set xlabel '${label}'; set logscale x 2; set format x '%g'; set grid xtics; unset key`,
     `set yrange [-1:${rows.length}]; set border 1; set tics nomirror scale 0; set lmargin 62`,
-    'set style fill solid noborder; set errorbars 0.5',
+    'set style fill solid noborder',
     ...['$bars << END', ...rows, 'END'],
-    'plot $bars using 2:1:(1):2:($1-0.35):($1+0.35):5:ytic(6) with boxxyerror lc rgb variable, \\',
-    "  $bars using 2:1:3:4 with xerrorbars lc 'black' ps 0",
+    'plot $bars using 2:1:(1):2:($1-0.35):($1+0.35):3:ytic(4) with boxxyerror lc rgb variable',
   ];
   return execFileSync('gnuplot', { input: script.join('\n'), encoding: 'utf8' });
 }

@@ -5,7 +5,8 @@
  *
  * Settings, from the environment: OPERATION (append), OUTSTANDING (64), SECONDS (4), GROUP (records
  * that the client may put into one command), FUNCTIONS: how many of the dearest to list (0),
- * CLIENTS (1; more are spread over the servers), SYSTEM=quorate-etcd to use etcd's API.
+ * CLIENTS (1; more are spread over the servers), SYSTEM=quorate-etcd to use etcd's API, which
+ * has no appends.
  */
 
 import { mkdirSync, readdirSync } from 'node:fs';
@@ -56,7 +57,6 @@ async function profile(scene: Scene): Promise<void> {
     clients,
     isSpread: clients > 1,
     outstanding,
-    beginsPerSecond: null,
     batchRecords: 64,
     recordBytes,
     groupRecordsMax: group,

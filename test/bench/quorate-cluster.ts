@@ -8,14 +8,22 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
 import {
-  type Host,
   type ServerProcess,
   Servers,
   type StartOptions,
   statusAt,
 } from '../support/process/servers.ts';
 import { useShortTimeouts } from '../support/server/election-timeouts.ts';
-import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.ts';
+import type { Build, ServedClient } from './load-client.ts';
+import {
+  type Certificate,
+  type Cluster,
+  type ClusterOptions,
+  type ClusterServer,
+  type Contender,
+  certificateIn,
+  lookFor,
+} from './peers/cluster.ts';
 import {
   baselineBuild,
   connectBaseline,
@@ -60,13 +68,16 @@ class QuorateCluster implements Cluster {
   readonly #all: Servers;
   readonly #voters: number;
   readonly servers: QuorateServer[];
+  readonly ca: string | undefined;
 
-  constructor(all: Servers, program: string) {
+  constructor(all: Servers, program: string, certificate: Certificate | null) {
     this.#all = all;
     const size = all.all.length;
     this.#voters = size;
-    // By default, a sixth and a seventh server would not vote. In etcd and ZooKeeper they do.
-    const flags = size === 1 ? [] : ['--expect', `${size}`, '--voters', `${Math.max(size, 5)}`];
+    this.ca = certificate?.ca;
+    const flags = size === 1 ? [] : ['--expect', `${size}`];
+    if (certificate)
+      flags.push('--cert-file', certificate.certFile, '--key-file', certificate.keyFile);
     this.servers = all.all.map((server) => new QuorateServer(all, server, { flags, program }));
   }
 
@@ -131,7 +142,7 @@ export const quorate: Contender = {
   },
   takes: (work) => work !== 'list' && work !== 'notify',
   connect: async () => connectQuorate,
-  cluster: (servers, hosts) => clusterOf(ownBuild, servers, hosts),
+  cluster: (servers, options) => clusterOf(ownBuild, servers, options),
 };
 
 /** The build of Quorate that the setting BASELINE names, with its own library. */
@@ -141,18 +152,22 @@ export const baseline: Contender = {
   name: 'Baseline',
   about: () => 'Baseline: another build of Quorate, with the same settings',
   connect: async () => connectBaseline,
-  cluster: (servers, hosts) => clusterOf(baselineBuild as string, servers, hosts),
+  cluster: (servers, options) => clusterOf(baselineBuild as string, servers, options),
 };
 
 async function clusterOf(
   build: string,
   servers: number,
-  hosts?: readonly Host[],
+  options: ClusterOptions = {},
 ): Promise<Cluster> {
   useShortTimeouts();
   const all = new Servers([], secret);
-  for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, hosts?.[at]);
-  return new QuorateCluster(all, join(build, 'bin/quorate.js'));
+  for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, options.hosts?.[at]);
+  return new QuorateCluster(
+    all,
+    join(build, 'bin/quorate.js'),
+    certificateIn(all.directory, options),
+  );
 }
 
 /** Quorate with the client of another system, for the loads that this system takes. */
@@ -160,9 +175,9 @@ export function quorateAs({ system, name, connect, takes }: Contender, own = quo
   const both = `${own.name} as ${name}`;
   return {
     ...own,
-    system: `${own.system as 'quorate' | 'baseline'}-${system as 'etcd' | 'zookeeper'}`,
+    system: `${own.system as Build}-${system as ServedClient}`,
     name: both,
-    about: () => `${both}: the same servers with the client that ${name} gets, no TLS`,
+    about: () => `${both}: the same servers with that client`,
     takes,
     connect,
   };

@@ -7,7 +7,7 @@ import type { Client } from '../../src/client/client.ts';
 import type { Scene } from '../demo/scene.ts';
 import { LoadProcess } from './load-process.ts';
 import { recordBytes } from './points.ts';
-import { secret } from './quorate-client.ts';
+import { connectBuilt, secret } from './quorate-client.ts';
 
 /** Records of one batch: 256 KB. */
 const batchRecords = 1000;
@@ -39,7 +39,7 @@ export async function measureJoin(scene: Scene, records: number): Promise<Join> 
   await fill(await servers.client(), records);
   const load = new LoadProcess();
   const order = { type: 'pace', system: 'quorate', targets: [address], everyMillis } as const;
-  await load.report({ ...order, recordBytes }, 'paced');
+  await load.report({ ...order, operation: 'append', recordBytes }, 'paced');
   const second = await servers.add('server2');
   const began = await second.says('joined the cluster');
   const ended = await second.says('caught up with the cluster', { millis: joinMillisMax });
@@ -52,8 +52,29 @@ export async function measureJoin(scene: Scene, records: number): Promise<Join> 
   return { megabytesPerSecond, gapMillis: gapMicros / 1000 };
 }
 
+/** How fast `read` and `follow` return so many records, MB/s. */
+export async function measureReading(scene: Scene, records: number) {
+  const servers = scene.servers([], secret);
+  for (const name of ['server1', 'server2', 'server3']) await servers.add(name);
+  await servers.untilVoters(3);
+  const targets = servers.all.map(({ address }) => address);
+  const client = await connectBuilt({ targets, timeoutMillis: 60_000 });
+  await fill(client, records);
+  const rateOf = async (read: typeof readAll): Promise<number> => {
+    // The first pass has its code compiled.
+    await read(client, records);
+    const begunAt = performance.now();
+    await read(client, records);
+    return (records * recordBytes) / 1000 / (performance.now() - begunAt);
+  };
+  const rates = { read: await rateOf(readAll), follow: await rateOf(followAll) };
+  await client.close();
+  await servers.stopAll();
+  return rates;
+}
+
 /** Appends so many records in batches. */
-export async function fill(client: Client, records: number): Promise<void> {
+async function fill(client: Client, records: number): Promise<void> {
   const batch = Array.from({ length: batchRecords }, () =>
     crypto.getRandomValues(new Uint8Array(recordBytes)),
   );
@@ -69,7 +90,7 @@ export async function fill(client: Client, records: number): Promise<void> {
 }
 
 /** Reads so many records, answer by answer. */
-export async function readAll(client: Client, records: number): Promise<void> {
+async function readAll(client: Client, records: number): Promise<void> {
   for (let from = 1; from <= records;) {
     const { records: page } = await client.read({ from, limit: pageRecords });
     from += page.length;
@@ -77,6 +98,6 @@ export async function readAll(client: Client, records: number): Promise<void> {
 }
 
 /** Follows the stream up to this record. */
-export async function followAll(client: Client, records: number): Promise<void> {
+async function followAll(client: Client, records: number): Promise<void> {
   for await (const { seq } of client.follow({ from: 1 })) if (seq === records) return;
 }

@@ -51,7 +51,7 @@ export class Site {
   constructor(address: string, build: string) {
     this.address = address;
     this.#build = build;
-    this.calls = new UnaryCalls(address, () => {}, timeoutMillis);
+    this.calls = new UnaryCalls(address, () => {}, { timeoutMillis });
     fs.writeFileSync(this.file('secret'), secret, { mode: 0o600 });
   }
 

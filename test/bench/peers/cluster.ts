@@ -8,8 +8,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { type Host, within } from '../../support/process/servers.ts';
-import type { Connect, System } from '../load-client.ts';
+import { type Host, loopback, within } from '../../support/process/servers.ts';
+import { certify } from '../../support/server/certificates.ts';
+import { type Connect, type PeerClient, type System, serverName } from '../load-client.ts';
 import type { LoadOrder } from '../load-messages.ts';
 
 const startMillisMax = 60_000;
@@ -36,6 +37,8 @@ export interface ServerProgress {
 /** The servers of one system. */
 export interface Cluster {
   readonly servers: readonly ClusterServer[];
+  /** The certificate that clients must trust, as PEM; missing without TLS. */
+  readonly ca?: string | undefined;
   /** Starts all, at once; they need not serve yet. */
   start(): Promise<void>;
   /** The server that leads, once one does. */
@@ -56,6 +59,33 @@ export interface Cluster {
 /** What a system may be asked to do. */
 export type Work = LoadOrder['operation'] | 'rewrite' | 'clear' | 'replace';
 
+/** How a cluster is set up. */
+export interface ClusterOptions {
+  /** One for each server. @default loopback */
+  readonly hosts?: readonly Host[] | undefined;
+  /** Whether the servers encrypt all connections, to each other and to clients. Such a cluster
+   * cannot `replace` a server of etcd. @default false */
+  readonly hasTls?: boolean;
+}
+
+/** The certificate that all servers of a cluster share. It is its own authority. */
+export interface Certificate {
+  readonly certFile: string;
+  readonly keyFile: string;
+  /** The text of `certFile`. */
+  readonly ca: string;
+}
+
+/** Makes it in a directory, if the options ask for TLS. */
+export function certificateIn(directory: string, options: ClusterOptions): Certificate | null {
+  if (!options.hasTls) return null;
+  const addresses = (options.hosts ?? [loopback]).map(({ ip }) => ip);
+  certify(directory, 'server', undefined, serverName, addresses);
+  const certFile = path.join(directory, 'server.crt');
+  const keyFile = path.join(directory, 'server.key');
+  return { certFile, keyFile, ca: fs.readFileSync(certFile, 'utf8') };
+}
+
 /** A system that can be compared. */
 export interface Contender {
   readonly system: System;
@@ -64,9 +94,35 @@ export interface Contender {
   about(): string | null;
   /** Whether it can be measured by this. */
   takes(work: Work): boolean;
+  /** The minimal client, or Quorate's library. The load process chooses its client by `system`. */
   connect(): Promise<Connect>;
-  /** @param hosts one for each server; only Quorate and etcd can use them. @default loopback */
-  cluster(servers: number, hosts?: readonly Host[]): Promise<Cluster>;
+  /** Contenders that differ only in their client have the same function here. */
+  cluster(servers: number, options?: ClusterOptions): Promise<Cluster>;
+}
+
+/** The same servers as a peer's, with its usual client from npm, which takes this work. */
+export function withNpmClient(
+  peer: Contender,
+  packageName: string,
+  works: readonly Work[],
+): Contender {
+  const manifest = new URL(`../../../node_modules/${packageName}/package.json`, import.meta.url);
+  return {
+    ...peer,
+    system: `${peer.system}-npm` as PeerClient,
+    name: `${peer.name}, npm`,
+    about: () => {
+      if (peer.about() === null || !fs.existsSync(manifest)) return null;
+      const { version } = JSON.parse(fs.readFileSync(manifest, 'utf8')) as { version: string };
+      return `${peer.name}'s client from npm: ${packageName} ${version}`;
+    },
+    takes: (work) => works.includes(work),
+  };
+}
+
+/** A file that bin/install-tools.sh has unpacked. */
+export function installedFile(name: string): string {
+  return path.join(os.homedir(), '.cache/quorate', name);
 }
 
 /** A program of a peer with its directory, and its log beside its data. */
@@ -124,6 +180,29 @@ export class PeerProgram {
 
   get #log(): string {
     return path.join(this.directory, 'printed.log');
+  }
+}
+
+/** A server of a peer. */
+export class PeerServer implements ClusterServer {
+  readonly address: string;
+  readonly program: PeerProgram;
+
+  constructor(address: string, program: PeerProgram) {
+    this.address = address;
+    this.program = program;
+  }
+
+  get pid(): number {
+    return this.program.pid;
+  }
+
+  end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    return this.program.end(signal);
+  }
+
+  async start(): Promise<void> {
+    this.program.start();
   }
 }
 

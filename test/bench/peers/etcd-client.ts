@@ -1,5 +1,5 @@
 /**
- * A client of etcd for loads: puts and ranges as unary calls, encoded by hand. Keys are made before
+ * The minimal client of etcd: puts and ranges as unary calls, encoded by hand. Keys are made before
  * the load, so that a call is a copy of bytes and no more.
  */
 
@@ -11,6 +11,7 @@ import { UnaryCalls } from './unary-calls.ts';
 const putPath = '/etcdserverpb.KV/Put';
 const rangePath = '/etcdserverpb.KV/Range';
 const txnPath = '/etcdserverpb.KV/Txn';
+const statusPath = '/etcdserverpb.Maintenance/Status';
 const watchPath = '/etcdserverpb.Watch/Watch';
 
 const directory = encodeFields([
@@ -25,13 +26,8 @@ const serializableRanges = names.map((name) => Buffer.concat([name, serializable
 
 /** Connects to the first target. */
 export async function connectEtcd(options: ClientOptions): Promise<LoadClient> {
-  const calls = new UnaryCalls(options.targets[0] as string, options.closed, options.timeoutMillis);
+  const calls = new UnaryCalls(options.targets[0] as string, options.closed, options);
   const closing = new AbortController();
-  let last = 0;
-  const next = (): number => {
-    last = (last + 1) % keys;
-    return last;
-  };
   const putOf = (key: number, value: Uint8Array): Buffer =>
     Buffer.concat([names[key] as Uint8Array, encodeFields([[2, value]])]);
   const put = (key: number, value: Uint8Array): Promise<Buffer> =>
@@ -41,8 +37,6 @@ export async function connectEtcd(options: ClientOptions): Promise<LoadClient> {
     called(calls, txnPath, encodeFields(puts.map((one) => [2, encodeFields([[2, one]])])));
   await called(calls, rangePath, serializableRanges[0] as Uint8Array);
   return {
-    append: (value) => put(next(), value),
-    appendBatch: (values) => putAll(values.map((value) => putOf(next(), value))),
     put,
     get: async (key, isLinearizable) => {
       const ranges = isLinearizable ? linearizableRanges : serializableRanges;
@@ -102,8 +96,8 @@ export interface EtcdStatus {
 }
 
 /** Asks one server. */
-export async function etcdStatus(address: string): Promise<EtcdStatus> {
-  const reply = await callOnce(address, '/etcdserverpb.Maintenance/Status', new Uint8Array(0));
+export async function etcdStatus(address: string, ca?: string): Promise<EtcdStatus> {
+  const reply = await callOnce({ address, ca }, statusPath, new Uint8Array(0));
   const fields = decodeFields(reply);
   const header = decodeFields(fields.get(1) as Uint8Array);
   const number = (value: Uint8Array | bigint | undefined): bigint =>
@@ -119,12 +113,16 @@ export async function etcdStatus(address: string): Promise<EtcdStatus> {
 
 /** Makes a server a member, which is to be started next. @param peer its URL for other members. */
 export async function etcdAddMember(address: string, peer: string): Promise<void> {
-  await callOnce(address, '/etcdserverpb.Cluster/MemberAdd', encodeFields([[1, peer]]));
+  await callOnce({ address }, '/etcdserverpb.Cluster/MemberAdd', encodeFields([[1, peer]]));
 }
 
 /** One call on a connection of its own. */
-async function callOnce(address: string, path: string, message: Uint8Array): Promise<Buffer> {
-  const calls = new UnaryCalls(address, () => {});
+async function callOnce(
+  { address, ca }: { readonly address: string; readonly ca?: string | undefined },
+  path: string,
+  message: Uint8Array,
+): Promise<Buffer> {
+  const calls = new UnaryCalls(address, () => {}, { ca });
   try {
     return await called(calls, path, message);
   } finally {

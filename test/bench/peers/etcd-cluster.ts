@@ -1,8 +1,9 @@
 /**
- * A cluster of real etcd servers on loopback, with etcd's own defaults: what is set are addresses,
+ * A cluster of real etcd servers, with etcd's own defaults: what is set are addresses,
  * directories and names. It also compacts, every five minutes, to as many revisions as Quorate
  * keeps of 256-byte values. Otherwise it would fill up in a long run. Its quota is 8 GiB, for a
- * million objects.
+ * million objects. With TLS, HTTP gets a port of its own, as etcd advises. Otherwise gRPC would pass
+ * through Go's slower HTTP server.
  */
 
 import { execFile, execFileSync } from 'node:child_process';
@@ -13,12 +14,16 @@ import { etcdProgram } from '../../support/etcd/etcd-programs.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { type Host, loopback } from '../../support/process/servers.ts';
 import {
+  type Certificate,
   type Cluster,
+  type ClusterOptions,
   type ClusterServer,
   type Contender,
+  certificateIn,
   clusterDirectory,
   lookFor,
   PeerProgram,
+  PeerServer,
   running,
 } from './cluster.ts';
 import { connectEtcd, type EtcdStatus, etcdAddMember, etcdStatus } from './etcd-client.ts';
@@ -30,53 +35,32 @@ interface Place {
   readonly name: string;
   readonly client: string;
   readonly peer: string;
+  readonly http: string;
   readonly host: Host;
 }
 
-class EtcdServer implements ClusterServer {
-  readonly address: string;
-  readonly program: PeerProgram;
-
-  constructor(directory: string, place: Place, cluster: { list: string; isNew: boolean }) {
-    this.address = place.client;
-    const flags = {
-      name: place.name,
-      'data-dir': path.join(directory, 'data'),
-      'listen-client-urls': `http://${place.client}`,
-      'advertise-client-urls': `http://${place.client}`,
-      'listen-peer-urls': `http://${place.peer}`,
-      'initial-advertise-peer-urls': `http://${place.peer}`,
-      'initial-cluster': cluster.list,
-      'initial-cluster-state': cluster.isNew ? 'new' : 'existing',
-      'quota-backend-bytes': 8 * 2 ** 30,
-      'auto-compaction-mode': 'revision',
-      'auto-compaction-retention': 175_000,
-    };
-    const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    fs.mkdirSync(directory, { recursive: true });
-    this.program = new PeerProgram(directory, [...place.host.words, etcdProgram('etcd'), ...args]);
-  }
-
-  get pid(): number {
-    return this.program.pid;
-  }
-
-  end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    return this.program.end(signal);
-  }
-
-  async start(): Promise<void> {
-    this.program.start();
-  }
+function tlsFlags({ certFile, keyFile }: Certificate, place: Place) {
+  return {
+    'listen-client-http-urls': `https://${place.http}`,
+    'cert-file': certFile,
+    'key-file': keyFile,
+    'peer-cert-file': certFile,
+    'peer-key-file': keyFile,
+    'peer-trusted-ca-file': certFile,
+  };
 }
 
 class EtcdCluster implements Cluster {
   readonly #directory = clusterDirectory('etcd');
   readonly #places: Place[];
-  readonly servers: EtcdServer[];
+  readonly #certificate: Certificate | null;
+  readonly servers: PeerServer[];
+  readonly ca: string | undefined;
 
-  constructor(places: readonly Place[]) {
+  constructor(places: readonly Place[], options: ClusterOptions) {
     this.#places = [...places];
+    this.#certificate = certificateIn(this.#directory, options);
+    this.ca = this.#certificate?.ca;
     this.servers = places.map((place) => this.#make(place, true));
   }
 
@@ -110,7 +94,7 @@ class EtcdCluster implements Cluster {
   }
 
   /** As etcd's manual says: remove the member, add one, and start it. */
-  async replace(server: EtcdServer, catchingUp?: () => Promise<unknown>): Promise<void> {
+  async replace(server: PeerServer, catchingUp?: () => Promise<unknown>): Promise<void> {
     const at = this.servers.indexOf(server);
     const place = this.#places[at] as Place;
     const { self } = await etcdStatus(server.address);
@@ -129,7 +113,7 @@ class EtcdCluster implements Cluster {
   }
 
   progress({ address }: ClusterServer): Promise<EtcdStatus> {
-    return etcdStatus(address);
+    return etcdStatus(address, this.ca);
   }
 
   async stop(): Promise<void> {
@@ -146,28 +130,40 @@ class EtcdCluster implements Cluster {
     });
   }
 
-  #make(place: Place, isNew: boolean): EtcdServer {
-    const list = this.#places.map(({ name, peer }) => `${name}=http://${peer}`).join(',');
-    return new EtcdServer(path.join(this.#directory, place.name), place, { list, isNew });
+  #make(place: Place, isNew: boolean): PeerServer {
+    const directory = path.join(this.#directory, place.name);
+    const urlOf = (address: string): string => `${this.ca ? 'https' : 'http'}://${address}`;
+    const flags = {
+      name: place.name,
+      'data-dir': path.join(directory, 'data'),
+      'listen-client-urls': urlOf(place.client),
+      'advertise-client-urls': urlOf(place.client),
+      'listen-peer-urls': urlOf(place.peer),
+      'initial-advertise-peer-urls': urlOf(place.peer),
+      'initial-cluster': this.#places.map(({ name, peer }) => `${name}=${urlOf(peer)}`).join(),
+      'initial-cluster-state': isNew ? 'new' : 'existing',
+      'quota-backend-bytes': 8 * 2 ** 30,
+      'auto-compaction-mode': 'revision',
+      'auto-compaction-retention': 175_000,
+      ...(this.#certificate && tlsFlags(this.#certificate, place)),
+    };
+    const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+    const command = [...place.host.words, etcdProgram('etcd'), ...args];
+    fs.mkdirSync(directory, { recursive: true });
+    return new PeerServer(place.client, new PeerProgram(directory, command));
   }
 
-  #statuses(): Promise<readonly (readonly [EtcdServer, EtcdStatus])[]> {
+  #statuses(): Promise<readonly (readonly [PeerServer, EtcdStatus])[]> {
     return Promise.all(
-      running(this.servers).map(
-        async (server) => [server, await etcdStatus(server.address)] as const,
-      ),
+      running(this.servers).map(async (server) => [server, await this.progress(server)] as const),
     );
   }
 }
 
 async function placeOf(number: number, host = loopback): Promise<Place> {
-  const [client, peer] = [await freePort(), await freePort()];
-  return {
-    name: `etcd${number}`,
-    client: `${host.ip}:${client}`,
-    peer: `${host.ip}:${peer}`,
-    host,
-  };
+  const address = async (): Promise<string> => `${host.ip}:${await freePort()}`;
+  const [client, peer, http] = [await address(), await address(), await address()];
+  return { name: `etcd${number}`, client, peer, http, host };
 }
 
 /** The etcd of bin/install-tools.sh, or else the one on the PATH. */
@@ -178,17 +174,17 @@ export const etcd: Contender = {
     try {
       const said = execFileSync(etcdProgram('etcd'), ['--version'], { encoding: 'utf8' });
       const version = /etcd Version: (\S+)/.exec(said)?.[1] ?? 'unknown';
-      return `etcd ${version}, its defaults and automatic compaction, no TLS`;
+      return `etcd ${version}, its defaults and automatic compaction`;
     } catch {
       return null; // Not installed.
     }
   },
-  // The deletion of a million keys exceeds its time limit for a request.
-  takes: (work) => work !== 'clear',
+  // It has no streams. The deletion of a million keys exceeds its time limit for a request.
+  takes: (work) => !['clear', 'append', 'batch'].includes(work),
   connect: async () => connectEtcd,
-  cluster: async (servers, hosts) => {
+  cluster: async (servers, options = {}) => {
     const places: Place[] = [];
-    for (let at = 0; at < servers; at++) places.push(await placeOf(at + 1, hosts?.[at]));
-    return new EtcdCluster(places);
+    for (let at = 0; at < servers; at++) places.push(await placeOf(at + 1, options.hosts?.[at]));
+    return new EtcdCluster(places, options);
   },
 };

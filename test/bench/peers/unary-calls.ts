@@ -5,6 +5,7 @@
  * stream with its events of each call: that work would limit what is measured.
  */
 
+import type { ClientOptions } from '../load-client.ts';
 import { dial, TurnSocket } from './turn-socket.ts';
 
 const frame = {
@@ -29,9 +30,9 @@ const windowDefault = 65_535;
 /** When so much of the connection's window is used, it is opened again. */
 const windowStep = 0x2000_0000;
 
-/** Entries of the static table of RFC 7541: the method POST, the scheme http, and names. */
+/** Entries of the static table of RFC 7541: the method POST, the schemes, and names. */
 const staticPost = 0x83;
-const staticHttp = 0x86;
+const staticScheme = { http: 0x86, https: 0x87 } as const;
 const staticName = { authority: 1, path: 4, contentType: 31 } as const;
 const staticEntries = 61;
 
@@ -58,6 +59,7 @@ export class UnaryCalls {
   readonly #address: string;
   readonly #closed: () => void;
   readonly #timeoutMillis: number | undefined;
+  readonly #scheme: number;
   readonly #calls = new Map<number, Call>();
   /** Calls that the server's windows have no space for. */
   readonly #waiting = new Set<Call>();
@@ -72,12 +74,17 @@ export class UnaryCalls {
   #received = 0;
 
   /** @param closed called once when the connection is gone, after all its calls have failed.
-   * @param timeoutMillis the time limit that the server is told for each call. @default none */
-  constructor(address: string, closed: () => void, timeoutMillis?: number) {
+   * @param options the server is told the time limit with each call */
+  constructor(
+    address: string,
+    closed: () => void,
+    { timeoutMillis, ca }: Pick<ClientOptions, 'timeoutMillis' | 'ca'> = {},
+  ) {
     this.#timeoutMillis = timeoutMillis;
+    this.#scheme = ca === undefined ? staticScheme.http : staticScheme.https;
     this.#address = address;
     this.#closed = closed;
-    this.#socket = new TurnSocket(dial(address), {
+    this.#socket = new TurnSocket(dial(address, ca, ['h2']), {
       take: (bytes) => this.#take(bytes),
       closed: (reason) => this.#end(reason),
     });
@@ -176,7 +183,7 @@ export class UnaryCalls {
       [0, 'te', 'trailers'],
       ...(this.#timeoutMillis ? [[0, 'grpc-timeout', `${this.#timeoutMillis}m`] as const] : []),
     ] as const;
-    const block = [staticPost, staticHttp];
+    const block = [staticPost, this.#scheme];
     // Found before any is added: adding one moves the others.
     const places = lines.map(([, name, value]) => this.#kept.indexOf(`${name} ${value}`));
     const count = this.#kept.length;

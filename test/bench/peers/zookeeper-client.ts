@@ -1,5 +1,5 @@
 /**
- * A client of ZooKeeper for loads: its wire protocol by hand, as much of it as sessions, writes and
+ * The minimal client of ZooKeeper: its wire protocol by hand, as much of it as sessions, writes and
  * reads of nodes need. Requests of a session are answered in their order, so that the oldest call
  * is always the one answered next.
  */
@@ -13,7 +13,6 @@ const operation = {
   setData: 5,
   sync: 9,
   ping: 11,
-  multi: 14,
   closeSession: -11,
 } as const;
 const pingXid = -2;
@@ -23,9 +22,6 @@ const headBytes = 8;
 const replyHeadBytes = 16;
 
 const sessionMillis = 30_000;
-/** ZooKeeper 3.8.0 can miss a commit, and then waits for the next request (ZOOKEEPER-4537). One
- * `sync` at a time meets that within seconds. So such a client pings this often, milliseconds. */
-const wakeMillis = 10;
 const passwordBytes = 16;
 const allRights = 31;
 /** Of `setData`: whatever version the node has. */
@@ -42,27 +38,23 @@ class ZooKeeperSession {
   #oldest = 0;
   #xid = 0;
   #opened: ((error: Error | null) => void) | null = null;
-  #pinger: NodeJS.Timeout | undefined;
+  readonly #pinger: NodeJS.Timeout;
 
-  private constructor(address: string, closed: () => void) {
-    this.#socket = new TurnSocket(dial(address), {
+  private constructor({ targets, ca, closed }: ClientOptions) {
+    this.#socket = new TurnSocket(dial(targets[0] as string, ca), {
       take: (bytes) => this.#take(bytes),
       closed: (reason) => {
         this.#end(reason);
         closed();
       },
     });
-    this.pingEvery(sessionMillis / 3);
+    const ping = (): void => this.#send(operation.ping, [], null);
+    this.#pinger = setInterval(ping, sessionMillis / 3).unref();
   }
 
-  pingEvery(millis: number): void {
-    clearInterval(this.#pinger);
-    this.#pinger = setInterval(() => this.#send(operation.ping, [], null), millis).unref();
-  }
-
-  /** Opens a session, which is a write of its own. @param closed told when the connection ends. */
-  static async connect(address: string, closed: () => void = () => {}): Promise<ZooKeeperSession> {
-    const session = new ZooKeeperSession(address, closed);
+  /** Opens a session, which is a write of its own. */
+  static async connect(options: ClientOptions): Promise<ZooKeeperSession> {
+    const session = new ZooKeeperSession(options);
     const opened = new Promise<void>((resolve, reject) => {
       session.#opened = (error) => (error === null ? resolve() : reject(error));
     });
@@ -82,16 +74,6 @@ class ZooKeeperSession {
 
   set(path: Uint8Array, value: Uint8Array): Promise<number> {
     return this.#call(operation.setData, setParts(path, value));
-  }
-
-  /** Sets all or none. @param paths one for each value. */
-  setAll(paths: readonly Uint8Array[], values: readonly Uint8Array[]): Promise<number> {
-    // Before each part its kind, whether the list has ended, and space for an error.
-    const [part, end] = [number(operation.setData), number(-1)];
-    const parts = values.flatMap((value, at) => {
-      return [part, Uint8Array.of(0), end, ...setParts(paths[at] as Uint8Array, value)];
-    });
-    return this.#call(operation.multi, [...parts, end, Uint8Array.of(1), end]);
   }
 
   /** @returns bytes of the reply, which holds the value. */
@@ -176,41 +158,41 @@ class ZooKeeperSession {
   }
 }
 
-const paths = Array.from({ length: keys }, (_, n) => text(`/key${n}`));
+/** The node that stands for a key. */
+export function pathOf(key: number): string {
+  return `/key${key}`;
+}
 
-/** The nodes are made once for each cluster, by its first client. The key is an address. */
+const paths = Array.from({ length: keys }, (_, key) => text(pathOf(key)));
+
+/** The nodes are made once for each cluster. The key is an address. */
 const made = new Map<string, Promise<unknown>>();
 
+/** Creates a node for each key, because ZooKeeper can set only nodes that exist. */
+export function createNodes(options: ClientOptions): Promise<unknown> {
+  const cluster = options.targets.toSorted()[0] as string;
+  return made.getOrInsertComputed(cluster, async () => {
+    try {
+      const session = await ZooKeeperSession.connect({ ...options, closed: () => {} });
+      await Promise.all(paths.map((path) => session.create(path))).finally(() => session.close());
+    } catch (error) {
+      made.delete(cluster);
+      throw error;
+    }
+  });
+}
+
 /** Connects to the first target. */
-export async function connectZooKeeper({ targets, closed }: ClientOptions): Promise<LoadClient> {
-  const session = await ZooKeeperSession.connect(targets[0] as string, closed);
-  const cluster = targets.toSorted()[0] as string;
-  if (!made.has(cluster)) {
-    const making = Promise.all(paths.map((path) => session.create(path)));
-    made.set(cluster, making);
-    making.catch(() => made.delete(cluster));
-  }
-  await made.get(cluster);
+export async function connectZooKeeper(options: ClientOptions): Promise<LoadClient> {
+  await createNodes(options);
+  const session = await ZooKeeperSession.connect(options);
   await session.sync(paths[0] as Uint8Array);
   const path = (key: number): Uint8Array => paths[key] as Uint8Array;
-  let isWaking = false;
-  const sync = (key: number): void => {
-    if (!isWaking) session.pingEvery(wakeMillis);
-    isWaking = true;
-    session.sync(path(key)).catch(() => {});
-  };
-  let last = 0;
-  const next = (): Uint8Array => {
-    last = (last + 1) % keys;
-    return path(last);
-  };
   return {
-    append: (value) => session.set(next(), value),
-    appendBatch: (values) => session.setAll(values.map(next), values),
     put: (key, value) => session.set(path(key), value),
     get: (key, isLinearizable) => {
       // ZooKeeper has no linearizable read: this is what its guide says to do instead.
-      if (isLinearizable) sync(key);
+      if (isLinearizable) session.sync(path(key)).catch(() => {});
       return session.get(path(key));
     },
     close: async () => session.close(),

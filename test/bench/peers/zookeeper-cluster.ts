@@ -1,27 +1,40 @@
 /**
- * An ensemble of real ZooKeeper servers on loopback, with the settings of the example that Debian
- * installs. It checks no ACLs and takes any number of clients. The admin server is off, since its
- * port is the same for all.
+ * An ensemble of real ZooKeeper servers, with the settings of the example that Debian installs. It
+ * checks no ACLs and takes any number of clients. The admin server is off, since its port is the
+ * same for all.
  */
 
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
-import { createConnection } from 'node:net';
 import * as path from 'node:path';
 import { freePort } from '../../support/process/free-port.ts';
+import { type Host, loopback } from '../../support/process/servers.ts';
 import {
+  type Certificate,
   type Cluster,
+  type ClusterOptions,
   type ClusterServer,
   type Contender,
+  certificateIn,
   clusterDirectory,
+  installedFile,
   lookFor,
   PeerProgram,
+  PeerServer,
   running,
 } from './cluster.ts';
+import { dial } from './turn-socket.ts';
 import { connectZooKeeper } from './zookeeper-client.ts';
 
-const jar = '/usr/share/java/zookeeper.jar';
-const logSettings = '/etc/zookeeper/conf_example';
+const jars = installedFile('zookeeper-server/usr/share/java');
+
+/** The first jar must hide the system's older one, which the manifest of the second names. */
+const classPath = [
+  `${jars}/zookeeper-jute.jar`,
+  `${jars}/zookeeper.jar`,
+  '/usr/share/java/slf4j-simple.jar',
+].join(':');
+const java = ['java', '-cp', classPath, '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'];
 const mainClass = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
 
 /** As in Debian's zoo.cfg. */
@@ -36,54 +49,39 @@ const settings = [
 
 interface Place {
   readonly number: number;
-  readonly client: string;
-  /** What is behind `server.N=`. */
+  readonly host: Host;
+  readonly clientPort: number;
+  /** How the configuration names this server to the others. */
   readonly line: string;
 }
 
-class ZooKeeperServer implements ClusterServer {
-  readonly address: string;
-  readonly program: PeerProgram;
-
-  constructor(directory: string, place: Place, members: readonly Place[]) {
-    this.address = place.client;
-    const data = path.join(directory, 'data');
-    const file = path.join(directory, 'zoo.cfg');
-    fs.mkdirSync(data, { recursive: true });
-    fs.writeFileSync(path.join(data, 'myid'), `${place.number}\n`);
-    const lines = [...settings, `dataDir=${data}`, ...members.map(({ line }) => line)];
-    fs.writeFileSync(file, `${lines.join('\n')}\n`);
-    const java = [
-      'java',
-      '-cp',
-      `${logSettings}:${jar}`,
-      `-Dzookeeper.log.dir=${directory}`,
-      '-Dzookeeper.root.logger=INFO,ROLLINGFILE',
-    ];
-    this.program = new PeerProgram(directory, [...java, mainClass, file]);
-  }
-
-  get pid(): number {
-    return this.program.pid;
-  }
-
-  end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    return this.program.end(signal);
-  }
-
-  async start(): Promise<void> {
-    this.program.start();
-  }
+/** Only the server that is built on Netty has TLS. It reads its key and certificate as one file. */
+function tlsSettings({ certFile, keyFile, ca }: Certificate): readonly string[] {
+  const keyStore = `${keyFile}.pem`;
+  fs.writeFileSync(keyStore, fs.readFileSync(keyFile, 'utf8') + ca);
+  const stores = ['ssl', 'ssl.quorum'].flatMap((prefix) => [
+    `${prefix}.keyStore.location=${keyStore}`,
+    `${prefix}.trustStore.location=${certFile}`,
+    `${prefix}.trustStore.type=PEM`,
+  ]);
+  const netty = 'serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory';
+  return [netty, 'sslQuorum=true', 'ssl.clientAuth=none', ...stores];
 }
 
 class ZooKeeperCluster implements Cluster {
   readonly #directory = clusterDirectory('zookeeper');
-  readonly #places: Place[];
-  readonly servers: ZooKeeperServer[];
+  readonly servers: readonly PeerServer[];
+  readonly ca: string | undefined;
 
-  constructor(places: readonly Place[]) {
-    this.#places = [...places];
-    this.servers = places.map((place) => this.#make(place));
+  constructor(places: readonly Place[], options: ClusterOptions) {
+    const certificate = certificateIn(this.#directory, options);
+    this.ca = certificate?.ca;
+    const common = [
+      ...settings,
+      ...(certificate === null ? [] : tlsSettings(certificate)),
+      ...places.map(({ line }) => line),
+    ];
+    this.servers = places.map((place) => this.#make(place, common));
   }
 
   async start(): Promise<void> {
@@ -110,23 +108,30 @@ class ZooKeeperCluster implements Cluster {
     fs.rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  #make(place: Place): ZooKeeperServer {
-    const directory = path.join(this.#directory, `server${place.number}`);
-    return new ZooKeeperServer(directory, place, this.#places);
+  #make({ number, host, clientPort }: Place, common: readonly string[]): PeerServer {
+    const directory = path.join(this.#directory, `server${number}`);
+    const data = path.join(directory, 'data');
+    const file = path.join(directory, 'zoo.cfg');
+    fs.mkdirSync(data, { recursive: true });
+    fs.writeFileSync(path.join(data, 'myid'), `${number}\n`);
+    const port = this.ca === undefined ? 'clientPort' : 'secureClientPort';
+    const own = [`dataDir=${data}`, `${port}=${clientPort}`, `${port}Address=${host.ip}`];
+    fs.writeFileSync(file, `${[...common, ...own].join('\n')}\n`);
+    const program = new PeerProgram(directory, [...host.words, ...java, mainClass, file]);
+    return new PeerServer(`${host.ip}:${clientPort}`, program);
   }
 
-  #modes(): Promise<readonly (readonly [ZooKeeperServer, string])[]> {
-    return Promise.all(
-      running(this.servers).map(async (server) => [server, await modeOf(server.address)] as const),
-    );
+  #modes(): Promise<readonly (readonly [PeerServer, string])[]> {
+    const withMode = async (server: PeerServer) =>
+      [server, await modeOf(server.address, this.ca)] as const;
+    return Promise.all(running(this.servers).map(withMode));
   }
 }
 
 /** What `srvr` says of a server's part; it says none while it has no leader. */
-function modeOf(address: string): Promise<string> {
-  const [host, port] = address.split(':');
+function modeOf(address: string, ca: string | undefined): Promise<string> {
   return new Promise((resolve, reject) => {
-    const socket = createConnection({ host: host ?? '', port: Number(port) });
+    const socket = dial(address, ca);
     let said = '';
     socket.setEncoding('utf8').on('data', (text) => {
       said += text;
@@ -137,32 +142,31 @@ function modeOf(address: string): Promise<string> {
   });
 }
 
-async function placeOf(number: number): Promise<Place> {
-  const [client, peer, election] = [await freePort(), await freePort(), await freePort()];
-  const line = `server.${number}=127.0.0.1:${peer}:${election};127.0.0.1:${client}`;
-  return { number, client: `127.0.0.1:${client}`, line };
+async function placeOf(number: number, host = loopback): Promise<Place> {
+  const [clientPort, peer, election] = [await freePort(), await freePort(), await freePort()];
+  return { number, host, clientPort, line: `server.${number}=${host.ip}:${peer}:${election}` };
 }
 
-/** ZooKeeper, as Debian installs it. */
+/** The ZooKeeper of bin/install-tools.sh. */
 export const zookeeper: Contender = {
   system: 'zookeeper',
   name: 'ZooKeeper',
   about: () => {
     try {
       // Debian keeps the version in the name of a link beside it.
-      const names = fs.readdirSync(path.dirname(jar)).join(' ');
+      const names = fs.readdirSync(jars).join(' ');
       const version = /\bzookeeper-([\d.]+)\.jar/.exec(names)?.[1] ?? 'unknown';
-      const java = execFileSync('java', ['--version'], { encoding: 'utf8' }).split('\n')[0];
-      return `ZooKeeper ${version}, settings of Debian's example, ${java}`;
+      const runtime = execFileSync('java', ['--version'], { encoding: 'utf8' }).split('\n')[0];
+      return `ZooKeeper ${version}, settings of Debian's example, ${runtime}`;
     } catch {
       return null; // One of the two is not installed.
     }
   },
-  takes: (work) => !['list', 'notify', 'clear', 'replace'].includes(work),
+  takes: (work) => !['append', 'batch', 'list', 'notify', 'clear', 'replace'].includes(work),
   connect: async () => connectZooKeeper,
-  cluster: async (servers) => {
+  cluster: async (servers, options = {}) => {
     const places: Place[] = [];
-    for (let number = 1; number <= servers; number++) places.push(await placeOf(number));
-    return new ZooKeeperCluster(places);
+    for (let at = 0; at < servers; at++) places.push(await placeOf(at + 1, options.hosts?.[at]));
+    return new ZooKeeperCluster(places, options);
   },
 };

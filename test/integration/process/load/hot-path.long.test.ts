@@ -37,7 +37,6 @@ const rounds = 7;
 const seconds = 0.7;
 
 const load: Point = {
-  name: 'append',
   operation: 'append',
   outstanding: 64,
   batchRecords: 1,

@@ -1,0 +1,33 @@
+/**
+ * NATS's own client for Node.js, as a client for loads.
+ */
+
+import { jetstream } from '@nats-io/jetstream';
+import { Kvm } from '@nats-io/kv';
+import { connect, type NatsConnection } from '@nats-io/transport-node';
+import { type ClientOptions, cannotRead, type LoadClient } from '../load-client.ts';
+import { bucket, stream } from './nats-client.ts';
+
+/** A connection that stays at this server. @param ca its certificate @default no TLS */
+export function connectionTo(address: string, ca?: string): Promise<NatsConnection> {
+  const tls = ca === undefined ? null : { ca, handshakeFirst: true };
+  return connect({ servers: address, tls, reconnect: false, ignoreClusterUpdates: true });
+}
+
+/** The key-value stores. Their package is a release behind the connection's, whose types differ. */
+export function storesOf(connection: NatsConnection): Kvm {
+  return new Kvm(connection as unknown as ConstructorParameters<typeof Kvm>[0]);
+}
+
+/** Connects to the first target. */
+export async function connectNatsJs({ targets, ca }: ClientOptions): Promise<LoadClient> {
+  const connection = await connectionTo(targets[0] as string, ca);
+  const streams = jetstream(connection);
+  const store = await storesOf(connection).open(bucket);
+  return {
+    append: (value) => streams.publish(stream, value),
+    put: (key, value) => store.put(`key${key}`, value),
+    get: cannotRead,
+    close: () => connection.close(),
+  };
+}
