@@ -17,6 +17,7 @@ const program = fileURLToPath(new URL('./load.ts', import.meta.url));
 export class LoadProcess {
   readonly #child: ChildProcess;
   #take: (news: LoadNews) => void = () => {};
+  #begins = (): void => {};
   /** Why the load failed, whether or not anyone waited for news then. */
   #failure: string | null = null;
 
@@ -32,10 +33,10 @@ export class LoadProcess {
 
   /** Measures one point; `counting` is called when the measured time begins and when it ends. */
   async measure(order: LoadOrder, counting: () => void): Promise<LoadResult> {
-    const millisMax = order.warmMillis + order.measuredMillis + 30_000 + 30 * order.clients;
-    await this.#expect('begins', millisMax, order);
-    counting();
-    const { result } = await this.#expect('ends', millisMax);
+    const millisMax = order.warmMillis + order.measuredMillis + 30_000 + 60 * order.clients;
+    // One wait for both: if this process is slow, it gets them in the same turn.
+    this.#begins = counting;
+    const { result } = await this.#expect('ends', millisMax, order);
     counting();
     return result;
   }
@@ -58,13 +59,14 @@ export class LoadProcess {
 
   #heard(news: LoadNews): void {
     if (news.type === 'failed') this.#failure ??= news.reason;
+    if (news.type === 'begins') this.#begins();
     this.#take(news);
   }
 
   #expect<T extends LoadNews['type']>(
     type: T,
     millisMax: number,
-    command?: LoadCommand,
+    command: LoadCommand,
   ): Promise<NewsOf<T>> {
     const news = new Promise<NewsOf<T>>((resolve, reject) => {
       this.#take = (one) => {
@@ -73,7 +75,7 @@ export class LoadProcess {
       };
     });
     if (this.#failure !== null) this.#take({ type: 'failed', reason: this.#failure });
-    else if (command !== undefined) this.#child.send(command);
+    else this.#child.send(command);
     return within(millisMax, `the load says "${type}"`, news);
   }
 }

@@ -28,11 +28,14 @@ import { connectZooKeeper } from './zookeeper-client.ts';
 
 const jars = installedFile('zookeeper-server/usr/share/java');
 
+/** What the manifest of ZooKeeper's jar lacks: a log, and the parts of Netty that TLS needs. */
+const libraries = ['slf4j-simple', 'netty-codec', 'netty-resolver', 'netty-transport-native-unix-common'];
+
 /** The first jar must hide the system's older one, which the manifest of the second names. */
 const classPath = [
   `${jars}/zookeeper-jute.jar`,
   `${jars}/zookeeper.jar`,
-  '/usr/share/java/slf4j-simple.jar',
+  ...libraries.map((name) => `/usr/share/java/${name}.jar`),
 ].join(':');
 const java = ['java', '-cp', classPath, '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'];
 const mainClass = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
