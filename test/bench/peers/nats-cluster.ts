@@ -106,7 +106,8 @@ class NatsCluster implements Cluster {
         routes: this.#places.map(({ route }) => `nats://${route}`),
         ...(tls && { tls: { ...tls, ca_file: certificate.certFile } }),
       },
-      ...(tls && { tls: { ...tls, handshake_first: true } }),
+      // The default of two seconds is too short if many clients connect at once on a busy machine.
+      ...(tls && { tls: { ...tls, handshake_first: true, timeout: 30 } }),
     };
     const file = path.join(directory, 'nats.conf');
     fs.mkdirSync(directory);
