@@ -77,10 +77,11 @@ export const rows = {
     allApis,
     rateOf(spread('put', 100, { clients: 100 })),
   ),
+  // A put of so many clients can take longer than a slice.
   crowd: rate(
     'puts a second, 1,000 clients',
     bothClients,
-    rateOf(spread('put', 1000, { clients: 1000 })),
+    rateOf(spread('put', 1000, { clients: 1000 }), false),
   ),
   append: rate('appends a second, one at a time', streams, rateOf(spread('append', 1))),
   appends: rate('appends a second, 256 outstanding', streams, rateOf(spread('append', 256))),

@@ -8,6 +8,9 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { type ClientOptions, cannotRead, type LoadClient } from '../load-client.ts';
 import { bucket, stream } from './nats-client.ts';
 
+/** The default of five seconds would end a load of many clients on a slow machine. */
+const patient = { timeout: 30_000 };
+
 /** A connection that stays at this server. @param ca its certificate @default no TLS */
 export function connectionTo(address: string, ca?: string): Promise<NatsConnection> {
   const tls = ca === undefined ? null : { ca, handshakeFirst: true };
@@ -16,13 +19,13 @@ export function connectionTo(address: string, ca?: string): Promise<NatsConnecti
 
 /** The key-value stores. Their package is a release behind the connection's, whose types differ. */
 export function storesOf(connection: NatsConnection): Kvm {
-  return new Kvm(connection as unknown as ConstructorParameters<typeof Kvm>[0]);
+  return new Kvm(jetstream(connection, patient) as unknown as ConstructorParameters<typeof Kvm>[0]);
 }
 
 /** Connects to the first target. */
 export async function connectNatsJs({ targets, ca }: ClientOptions): Promise<LoadClient> {
   const connection = await connectionTo(targets[0] as string, ca);
-  const streams = jetstream(connection);
+  const streams = jetstream(connection, patient);
   const store = await storesOf(connection).open(bucket);
   return {
     append: (value) => streams.publish(stream, value),
