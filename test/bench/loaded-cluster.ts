@@ -76,10 +76,11 @@ export class LoadedCluster {
 /** Starts a cluster, and waits until it has taken a write and all its servers have it. */
 export async function startServing(contender: Contender, cluster: Cluster): Promise<void> {
   await cluster.start();
+  const { address } = await cluster.leader();
   const connect = await contender.connect();
   const options = { ca: cluster.ca, isTied: false, groupRecordsMax: null, closed: () => {} };
   await lookFor(`a first write to ${contender.name}`, async () => {
-    const client = await connect({ targets: [(await cluster.leader()).address], ...options });
+    const client = await connect({ targets: [address], ...options });
     await client.put(0, new Uint8Array(recordBytes)).finally(() => client.close());
     return true;
   });
