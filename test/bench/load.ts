@@ -42,8 +42,8 @@ const mixedEvery = 10;
 const listedKeys = 10_000;
 const watchers = 1000;
 
-/** Clients that connect at the same moment. */
-const connectingMax = 100;
+/** Clients that connect at the same moment. With more, a slow server ends handshakes of TLS. */
+const connectingMax = 20;
 
 /** Watchers that have not got the last event yet, and who waits for them. */
 const awaited = { watchers: 0, done: (): void => {} };
