@@ -29,7 +29,12 @@ import { connectZooKeeper } from './zookeeper-client.ts';
 const jars = installedFile('zookeeper-server/usr/share/java');
 
 /** What the manifest of ZooKeeper's jar lacks: a log, and the parts of Netty that TLS needs. */
-const libraries = ['slf4j-simple', 'netty-codec', 'netty-resolver', 'netty-transport-native-unix-common'];
+const libraries = [
+  'slf4j-simple',
+  'netty-codec',
+  'netty-resolver',
+  'netty-transport-native-unix-common',
+];
 
 /** The first jar must hide the system's older one, which the manifest of the second names. */
 const classPath = [
