@@ -39,15 +39,15 @@ type Row = readonly [
 ];
 
 const rows: readonly Row[] = [
-  ['compare.ts', { SYSTEMS: 'etdc' }, 2, "zookeeper, quorate-etcd, quorate-zookeeper: not 'etdc'"],
+  ['compare.ts', { SYSTEMS: 'etdc' }, 2, "zookeeper-npm, nats, nats-npm: not 'etdc'"],
   ['compare.ts', { SYSTEMS: 'quorate,zookeper' }, 2, "not 'zookeper'"],
-  ['compare.ts', { ONLY: 'write' }, 2, "failover, stream: not 'write'"],
+  ['compare.ts', { ONLY: 'write' }, 2, "killed, silent: not 'write'"],
   ['compare.ts', { SYSTEMS: 'etcd', PATH: '/nowhere' }, 1, 'nothing to measure'],
   [
     'bench.ts',
     { ONLY: 'queues' },
     2,
-    "queue, watches, leases, index, join, reactions: not 'queues'",
+    "queue, watches, leases, index, join, stream, reactions: not 'queues'",
   ],
   ['bench.ts', { LEASES: '-1' }, 2, 'LEASES must be a whole number above 0'],
   ['bench.ts', { ONLY: 'index', RECORDS: '20000' }, 0, 'written in batches of 1,000'],

@@ -2,8 +2,8 @@
  * A cluster of real etcd servers, with etcd's own defaults: what is set are addresses,
  * directories and names. It also compacts, every five minutes, to as many revisions as Quorate
  * keeps of 256-byte values. Otherwise it would fill up in a long run. Its quota is 8 GiB, for a
- * million objects. With TLS, HTTP gets a port of its own, as etcd advises. Otherwise gRPC would pass
- * through Go's slower HTTP server.
+ * million objects. With TLS, HTTP gets a port of its own, as etcd advises. Otherwise gRPC would
+ * pass through Go's slower HTTP server.
  */
 
 import { execFile, execFileSync } from 'node:child_process';

@@ -7,7 +7,6 @@
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { type ClusterInfo, jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { freePort } from '../../support/process/free-port.ts';
 import { type Host, loopback } from '../../support/process/servers.ts';
@@ -26,9 +25,11 @@ import {
   running,
 } from './cluster.ts';
 import { bucket, connectNats, stream } from './nats-client.ts';
-import { connectionTo, storesOf } from './nats-npm.ts';
 
 const program = installedFile('nats/usr/sbin/nats-server');
+
+/** Loaded late, so that compare.ts can check its settings without the packages of NATS. */
+const library = () => import('./nats-npm.ts');
 
 interface Place {
   readonly name: string;
@@ -53,16 +54,13 @@ class NatsCluster implements Cluster {
   /** Also creates the store and the stream, so it waits until the servers serve. */
   async start(): Promise<void> {
     for (const server of this.servers) await server.start();
-    const replicas = this.servers.length;
-    await this.#lookFor('the streams of NATS', async (connection) => {
-      const { streams } = await jetstreamManager(connection);
-      await storesOf(connection).create(bucket, { replicas });
-      return streams.add({ name: stream, subjects: [stream], num_replicas: replicas });
-    });
+    const { createStreams } = await library();
+    await this.#lookFor('the streams of NATS', (one) => createStreams(one, this.servers.length));
   }
 
   /** The leader of the key-value store. The stream elects its own. */
-  leader(): Promise<ClusterServer> {
+  async leader(): Promise<ClusterServer> {
+    const { groupOf } = await library();
     return this.#lookFor('a leader of NATS', async (connection) => {
       const { leader } = await groupOf(connection, `KV_${bucket}`);
       return this.servers[this.#places.findIndex(({ name }) => name === leader)] ?? null;
@@ -70,6 +68,7 @@ class NatsCluster implements Cluster {
   }
 
   async level(): Promise<void> {
+    const { groupOf } = await library();
     await this.#lookFor('all servers of NATS level', async (connection) => {
       for (const name of [`KV_${bucket}`, stream]) {
         const { leader, replicas = [] } = await groupOf(connection, name);
@@ -88,6 +87,7 @@ class NatsCluster implements Cluster {
   #lookFor<T>(what: string, look: (connection: NatsConnection) => Promise<T | null>): Promise<T> {
     return lookFor(what, async () => {
       const [{ address }] = running(this.servers) as [PeerServer];
+      const { connectionTo } = await library();
       const connection = await connectionTo(address, this.ca);
       return look(connection).finally(() => connection.close());
     });
@@ -115,12 +115,6 @@ class NatsCluster implements Cluster {
     const command = [...place.host.words, program, '--config', file];
     return new PeerServer(place.client, new PeerProgram(directory, command));
   }
-}
-
-/** The leader and the followers of a stream. */
-async function groupOf(connection: NatsConnection, name: string): Promise<ClusterInfo> {
-  const { streams } = await jetstreamManager(connection, { checkAPI: false });
-  return (await streams.info(name)).cluster ?? {};
 }
 
 async function placeOf(number: number, host = loopback): Promise<Place> {

@@ -1,8 +1,8 @@
 /**
- * NATS's own client for Node.js, as a client for loads.
+ * NATS's own client for Node.js, as a client for loads, and to manage a cluster.
  */
 
-import { jetstream } from '@nats-io/jetstream';
+import { type ClusterInfo, jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { Kvm } from '@nats-io/kv';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { type ClientOptions, cannotRead, type LoadClient } from '../load-client.ts';
@@ -18,8 +18,21 @@ export function connectionTo(address: string, ca?: string): Promise<NatsConnecti
 }
 
 /** The key-value stores. Their package is a release behind the connection's, whose types differ. */
-export function storesOf(connection: NatsConnection): Kvm {
+function storesOf(connection: NatsConnection): Kvm {
   return new Kvm(jetstream(connection, patient) as unknown as ConstructorParameters<typeof Kvm>[0]);
+}
+
+/** Creates the key-value store and the stream. */
+export async function createStreams(connection: NatsConnection, replicas: number) {
+  const { streams } = await jetstreamManager(connection);
+  await storesOf(connection).create(bucket, { replicas });
+  return streams.add({ name: stream, subjects: [stream], num_replicas: replicas });
+}
+
+/** The leader and the followers of a stream. */
+export async function groupOf(connection: NatsConnection, name: string): Promise<ClusterInfo> {
+  const { streams } = await jetstreamManager(connection, { checkAPI: false });
+  return (await streams.info(name)).cluster ?? {};
 }
 
 /** Connects to the first target. */
