@@ -33,7 +33,7 @@ export class LoadProcess {
 
   /** Measures one point; `counting` is called when the measured time begins and when it ends. */
   async measure(order: LoadOrder, counting: () => void): Promise<LoadResult> {
-    const millisMax = order.warmMillis + order.measuredMillis + 30_000 + 60 * order.clients;
+    const millisMax = order.warmMillis + order.measuredMillis + 30_000 + 200 * order.clients;
     // One wait for both: if this process is slow, it gets them in the same turn.
     this.#begins = counting;
     const { result } = await this.#expect('ends', millisMax, order);
