@@ -90,7 +90,7 @@ export const fleetMutants: readonly Mutant[] = [
     file: 'src/client/connection/progress.ts',
     from: 'silentMillis: Math.min(callMillis, this.silentMillis),',
     to: 'silentMillis: callMillis,',
-    killer: hardNetworks,
+    killer: { ...hardNetworks, test: 'a slow network alone' },
     why: 'a program leaves its server in the middle of each large message on a slow network',
   },
   {
@@ -98,7 +98,7 @@ export const fleetMutants: readonly Mutant[] = [
     file: 'src/cluster/messages/attachment.ts',
     from: 'if (receivedBytes > this.#receivedBytes) this.heard();',
     to: '',
-    killer: hardNetworks,
+    killer: { ...hardNetworks, test: 'a slow network alone' },
     why: 'a program that sends a large message on a slow network counts as failed',
   },
   {

@@ -13,8 +13,8 @@ import { runStages, type Stage } from './programs-stage.ts';
  * search, and the two confirmations of a move. */
 const soonMillis = 15_000;
 
-/** Large messages cross networks of 1 to 4 Mbit/s. @param isAlone no other trouble came before */
-function slowNetworks(stage: Stage, isAlone: boolean): void {
+/** Large messages cross networks of 1 to 4 Mbit/s. */
+function slowNetworks(stage: Stage): void {
   const { cluster, rng, running } = stage;
   const { lines } = cluster.world.network;
   for (const one of running) {
@@ -31,7 +31,6 @@ function slowNetworks(stage: Stage, isAlone: boolean): void {
   cluster.until(hasEnded, 'a message does not end');
   // A broadcast has ended when it has left its server, and may still be on the way to a receiver.
   cluster.pass(50_000);
-  if (isAlone) stage.assertUndisturbed();
   lines.clear();
   for (const one of running) one.timeoutMillis = 5000;
 }
@@ -87,11 +86,17 @@ function silenceInMoves(stage: Stage): void {
   stage.assertReachable();
 }
 
+test('a slow network alone fails no message, and makes no program fail', () =>
+  runStages(2, (stage) => {
+    slowNetworks(stage);
+    stage.assertUndisturbed();
+  }));
+
 test('in generated worlds, programs outlast slow networks, silence and cut-off servers', () =>
   runStages(6, (stage) => {
     const troubles = [slowNetworks, cutOffServers, silenceInMoves, silenceInMoves];
     for (let round = 0; round < 4; round++) {
-      stage.pick(troubles)(stage, round === 0);
+      stage.pick(troubles)(stage);
       stage.cluster.pass(5000);
     }
   }));
