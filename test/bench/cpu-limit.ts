@@ -11,6 +11,19 @@ const periodMicros = 10_000;
 
 const root = '/sys/fs/cgroup';
 
+/** Whether this process may make a control group that limits CPU time. */
+export function canLimitCpu(): boolean {
+  try {
+    const isOfVersion1 = fs.existsSync(`${root}/cpu/cpu.cfs_quota_us`);
+    fs.accessSync(isOfVersion1 ? `${root}/cpu` : root, fs.constants.W_OK);
+    return (
+      isOfVersion1 || /\bcpu\b/.test(fs.readFileSync(`${root}/cgroup.subtree_control`, 'utf8'))
+    );
+  } catch {
+    return false;
+  }
+}
+
 /** Gives a process this share of a core. @returns a function that ends the limit */
 export function limitCpu(pid: number, share: number): () => void {
   const own = /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m.exec(

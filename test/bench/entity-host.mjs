@@ -1,22 +1,18 @@
 /**
- * A program that hosts counters for entities.ts, and answers its calls.
+ * A program that hosts counters for entities.ts and for the lab, and answers their calls.
  */
 
 import { connect } from '../../dist/program/index.js';
 
 let client;
+let counters;
 
 const calls = {
   async start({ targets, name }) {
     client = await connect({ targets, join: true });
-    const counters = client.entities(name, {
+    counters = client.entities(name, {
       load: ({ storage }) => ({ sum: storage.get('sum') ?? 0 }),
       methods: {
-        async transfer(counter, to, { storage }) {
-          await counters.get(to).add(1);
-          counter.sum -= 1;
-          storage.put('sum', counter.sum);
-        },
         add(counter, amount, { storage, setAlarm }) {
           if (counter.sum === 0) setAlarm(86_400_000);
           counter.sum += amount;
@@ -30,6 +26,7 @@ const calls = {
     });
     await counters.ready();
   },
+  metrics: () => counters.metrics(),
   stop: () => client.close(),
 };
 

@@ -15,7 +15,7 @@ import { Host } from './host.ts';
 import type { Definition, HostDeps } from './host-deps.ts';
 import { type Names, namesOf, shardCount } from './names.ts';
 import { Notifier } from './notifier.ts';
-import { encoded } from './protocol.ts';
+import { depthOf, encoded } from './protocol.ts';
 import { ResultLeases } from './result-leases.ts';
 import { Router } from './router.ts';
 import { methodsOf } from './sends.ts';
@@ -56,6 +56,7 @@ export class EntitySet implements Entities<EntityMethods> {
         names.topic,
         (data, _, user) => host.receive(data, user),
         report,
+        depthOf,
       );
     }
     const options = takes.shards.options({
@@ -64,7 +65,9 @@ export class EntitySet implements Entities<EntityMethods> {
       ttlMillis: definition?.ttlMillis,
       onError: (error) => report(error),
     });
-    const shards = new ShardSet({ ...options, name: names.shards, handler: this.#host?.own }, deps);
+    const unreachableMillis = () => core.program.unreachableMillis;
+    const hosting = { handler: this.#host?.own, unreachableMillis };
+    const shards = new ShardSet({ ...options, ...hosting, name: names.shards }, deps);
     const hasMethod = (method: string) => definition?.methods.has(method) === true;
     this.#names = names;
     this.#shards = shards;

@@ -12,7 +12,7 @@ import { isTemporary } from '../calls/holding-loop.ts';
 import { until } from '../support/abort.ts';
 import type { ShardHandler } from '../types/shard-shapes.ts';
 import { retryMillis } from './agenda.ts';
-import type { Answer } from './caller-queue.ts';
+import { HeldArguments } from './held-arguments.ts';
 import type { HostDeps } from './host-deps.ts';
 import { shardCount } from './names.ts';
 import type { NoticeReply } from './notifier.ts';
@@ -39,6 +39,7 @@ export class Host {
   readonly #shards = new Map<number, ShardHost>();
   /** The shards whose inbox may have rows. The move of another shard needs no read of it. */
   #sentTo = new Set<number>();
+  readonly #arguments = new HeldArguments();
   /** The latest attempt of each caller of an entity, in this period and in the one before. */
   #attempts = new Map<string, number>();
   #formerAttempts = new Map<string, number>();
@@ -61,12 +62,9 @@ export class Host {
       const given = v.parse(notices, data).notices;
       return given.map((notice) => this.#shards.get(this.#shardOf(notice.id))?.hear(notice) ?? []);
     }
-    const given = v.parse(request, data);
-    return new Promise((resolve) => {
-      this.#admit(given, user, ([first, ...more]) => {
-        const now = this.#deps.core.clock.monotonicMillis();
-        resolve({ ...(first as Outcome), more, host: this.#id, now });
-      });
+    return this.#admit(v.parse(request, data), user).then(([first, ...more]) => {
+      const now = this.#deps.core.clock.monotonicMillis();
+      return { ...(first as Outcome), more, host: this.#id, now };
     });
   }
 
@@ -103,12 +101,16 @@ export class Host {
     }
   }
 
-  #admit(given: Request, user: string | null, answer: Answer): void {
+  #admit(given: Request, user: string | null): Promise<readonly Outcome[]> {
     const { id, token, host, notAfter } = given;
     const owner = this.#shards.get(this.#shardOf(id));
     const isInTime = host === this.#id && this.#deps.core.clock.monotonicMillis() <= notAfter;
-    if (owner?.shard.lock.token !== token || !isInTime || !this.#isLatest(given)) answer([notHere]);
-    else owner.call(given, user, answer);
+    if (owner?.shard.lock.token !== token || !isInTime || !this.#isLatest(given)) {
+      return Promise.resolve([notHere]);
+    }
+    return this.#arguments.serve(given, (whole) => {
+      return new Promise((answer) => owner.call(whole, user, answer));
+    });
   }
 
   #isLatest({ caller, id, attempt }: Request): boolean {

@@ -13,6 +13,7 @@ import { AbortWatch, abortReason } from '../support/abort.ts';
 import type { Branch } from './branch.ts';
 import { type Held, keyMark, type Outcome } from './protocol.ts';
 import type { CallName, Run } from './run.ts';
+import { Trail } from './trail.ts';
 
 /** A result is kept this much longer than its caller may repeat the call, milliseconds. */
 const marginMillis = 30_000;
@@ -50,6 +51,7 @@ export class OpenCall {
   readonly endsAt: number;
   /** Resolves with the outcome, and rejects when the caller waits no longer. */
   readonly outcome: Promise<Final>;
+  readonly trail = new Trail();
   number = 0;
   isOpen = true;
   /** Why the call has no outcome yet. */
@@ -161,6 +163,7 @@ export class OpenCall {
     if (!this.isOpen) return false;
     this.isOpen = false;
     this.#timer.cancel();
+    this.trail.cancel();
     for (const watch of this.#watches) watch.stop();
     return true;
   }

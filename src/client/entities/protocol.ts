@@ -19,6 +19,9 @@ const valueBytesMax = 1_000_000;
 /** The longest time between the sending of a request and the start of its method, milliseconds. */
 export const windowMillisMax = 16_000;
 
+/** From this size on, a repeat is first a question without its argument, bytes. */
+export const largeArgumentBytes = 16 * 1024;
+
 /** In `waiting`: a shard cannot move until this call has ended. */
 export const moving = 'moving';
 
@@ -89,6 +92,8 @@ export const request = v.object({
   transaction: v.optional(transaction),
   /** The caller's next calls. Only calls without `once` travel together. */
   more: v.optional(v.array(call)),
+  /** Whether the argument is left out, because the host may still have it. Not for 0.3.0. */
+  isQuestion: v.optional(v.boolean()),
 });
 
 /** One attempt of a caller's oldest calls of an entity. */
@@ -161,6 +166,26 @@ export type Reply = Outcome & {
 export const notHere: Outcome = {
   again: { code: 'UNREACHABLE', message: 'the owner of the entity is changing' },
 };
+
+/** The outcome of a question about a call that the host does not work on. */
+export const needsArgument = {
+  again: { code: 'UNREACHABLE', message: 'its owner does not have the argument' },
+  needsArgument: true,
+} as const;
+
+/** A request that every host refuses at once, because it names no host. */
+export const receiptRequest: Request = {
+  ...{ id: 'receipt', method: '', argument: new Uint8Array(), caller: '', call: 0, attempt: 0 },
+  ...{ once: null, isInDoubt: false, keepMillis: 0, token: 0, host: '', notAfter: 0, waiting: [] },
+};
+
+/** How many running methods wait for the message with this data. Any may wait for a notice. */
+export function depthOf(data: unknown): number {
+  const { chain, waiting, notices } = Object(data);
+  if (notices !== undefined) return Number.POSITIVE_INFINITY;
+  const ids = chain ?? waiting;
+  return Array.isArray(ids) ? ids.length : 0;
+}
 
 /** Encodes an argument, a result or a stored value. @throws QuorateError BAD_REQUEST, TOO_LARGE */
 export function encoded(value: unknown, name: string, encode = encodeValue): Uint8Array {

@@ -22,13 +22,15 @@ import { currentRun } from './run.ts';
 /** Most calls of one caller that may wait for one entity. */
 const queueMax = 10_000;
 
-/** How long attempts wait for an answer, milliseconds. A repeat keeps its place in the owner's
- * line. The calls of a method begin with less, because their repeats find deadlocks. */
+/** How long attempts wait for an answer once they have left, milliseconds. A repeat keeps its place
+ * in the owner's line. The calls of a method begin with less, because their repeats find
+ * deadlocks. */
 const patience = new Backoff(1000, windowMillisMax / 2);
 const patienceOfRuns = new Backoff(100, 1000);
 
-/** The pause after a refused attempt, milliseconds. A new owner ends it. */
-const pauses = new Backoff(2, 250);
+/** The pause after a refused attempt, milliseconds. A new owner ends it. Refusals take the time
+ * of a host that has lost its lease, just when it needs that time for its next one. */
+const pauses = new Backoff(2, 1000);
 
 /** How long a former owner's answer is awaited, milliseconds. In an orderly move it is on its way,
  * and a repeat would run a method that wrote nothing once more. */
@@ -153,8 +155,8 @@ export class Router {
       topic: names.topic,
       owner: owner.value,
     };
-    for (const call of calls) call.sentTo = held;
-    const outcomes = await this.#send(queue, { caller: queue.caller, calls, owner, timeoutMillis });
+    const attempt = { caller: queue.caller, calls, owner, held, timeoutMillis };
+    const outcomes = await this.#send(queue, attempt);
     let trouble: Failure | null = null;
     for (const [at, call] of calls.entries()) {
       const outcome: Outcome = trouble
@@ -176,9 +178,8 @@ export class Router {
 
   async #send(queue: CallQueue, attempt: Attempt): Promise<readonly Outcome[]> {
     queue.sent = attempt.calls;
-    const outcomes = await new Promise<readonly Outcome[]>((resolve) => {
-      queue.interrupt = () => resolve([]);
-      void this.#attempts.send(attempt).then(resolve);
+    const outcomes = await this.#attempts.send(attempt, (cancel) => {
+      queue.interrupt = cancel;
     });
     queue.sent = null;
     return outcomes;

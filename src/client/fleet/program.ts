@@ -31,7 +31,7 @@ import { Lines, type LinesOwner } from './lines.ts';
 import { encoded, topicOf } from './message-parts.ts';
 import { Observers } from './observers.ts';
 import { type Report, throttled } from './reports.ts';
-import { type OpenCall, overloadMillis, Sends } from './sends.ts';
+import { overloadMillis, Sends, type SentCall } from './sends.ts';
 
 /** How long a program that closes waits for its handlers, and then for its last messages,
  * milliseconds. With the stop of a server, that must fit into an orchestrator's ten seconds. */
@@ -216,7 +216,7 @@ export class Program implements Fleet {
 
   /** Like `call`, for a caller that keeps its own time.
    * @param left called when the call has left this program, and so may have an effect */
-  request<Reply>(name: string, topic: string, data: unknown, left: () => void): OpenCall<Reply> {
+  request<Reply>(name: string, topic: string, data: unknown, left: () => void): SentCall<Reply> {
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
     try {
       const message = this.#message('call', name, topic, data);

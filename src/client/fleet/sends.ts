@@ -31,7 +31,7 @@ export interface Waiter {
 }
 
 /** A call whose answer is awaited until it is cancelled. */
-export interface OpenCall<Answer> {
+export interface SentCall<Answer> {
   readonly answer: Promise<Answer>;
   /** Rejects `answer`. A call that has not left is never sent. */
   readonly cancel: () => void;

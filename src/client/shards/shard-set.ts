@@ -9,7 +9,7 @@ import { shardKeysOf } from '../../proto/client/shard-keys.ts';
 import { shardsTakes, type takes } from '../arguments.ts';
 import { runWhileHolding } from '../calls/holding-loop.ts';
 import type { Lease } from '../calls/lease.ts';
-import { FirstAbort } from '../support/abort.ts';
+import { FirstAbort, until } from '../support/abort.ts';
 import { Changes } from '../support/changes.ts';
 import { type FleetDeps, reporter } from '../support/fleet.ts';
 import type { CallOptions, Data } from '../types/calls.ts';
@@ -22,7 +22,13 @@ type Settings = ReturnType<typeof takes.shards.options> & {
   readonly name: string;
   /** Undefined: the program only wants to know the owners. */
   readonly handler: ShardHandler | undefined;
+  /** For how long those who need the owner of a shard could not reach this program. After
+   * `ttlMillis` it gives its shards up, as if it had lost its lease. @default they can */
+  readonly unreachableMillis?: () => number;
 };
+
+/** How often a participant looks whether it can be reached, milliseconds. */
+const reachMillis = 500;
 
 /** A program's part in a set of shards. */
 export class ShardSet implements Shards {
@@ -189,15 +195,35 @@ export class ShardSet implements Shards {
       started: () => changes.notify(),
     };
     return runWhileHolding(core, {
-      acquire: (stopped) => leases.lease({ ttlMillis, signal: stopped }),
+      acquire: async (stopped) => {
+        await this.#untilCutOff(false, stopped);
+        return await leases.lease({ ttlMillis, signal: stopped });
+      },
       handler: (lease: Lease, ended) => {
+        const leaves = new FirstAbort([ended]);
+        if (this.#settings.unreachableMillis !== undefined) {
+          void this.#untilCutOff(true, ended).then(() => leaves.abort(cutOff()));
+        }
         this.#participant = new Participant(lease, deps);
-        return this.#participant.run(ended);
+        return this.#participant.run(leaves.signal);
       },
       onError: report,
       stops: [signal],
     });
   }
+
+  /** Resolves when this program is cut off from its callers, or is not, or at the signal. */
+  async #untilCutOff(isCutOff: boolean, signal: AbortSignal): Promise<void> {
+    const { unreachableMillis = () => 0, ttlMillis } = this.#settings;
+    while (!signal.aborted && unreachableMillis() >= ttlMillis !== isCutOff) {
+      await until(signal, (done) => this.#deps.core.clock.after(reachMillis, done));
+    }
+  }
+}
+
+function cutOff(): QuorateError {
+  const message = 'this program gives up its shards, because its messages reach no majority';
+  return new QuorateError('UNREACHABLE', message);
 }
 
 function closed(): QuorateError {

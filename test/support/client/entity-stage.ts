@@ -9,6 +9,7 @@ import { QuorateError } from '../../../src/base/errors.ts';
 import { type Client, createClient } from '../../../src/client/client.ts';
 import { ClientCore } from '../../../src/client/core.ts';
 import type { Request } from '../../../src/client/entities/protocol.ts';
+import type { SentCall } from '../../../src/client/fleet/sends.ts';
 import { resolveOptions } from '../../../src/client/options.ts';
 import { decodeValue, encodeValue } from '../../../src/client/support/structured.ts';
 import type { MessageHandler } from '../../../src/client/types/fleet-shapes.ts';
@@ -32,6 +33,8 @@ interface Messaging {
     data: unknown,
     limits: { readonly timeoutMillis: number },
   ): Promise<unknown>;
+  request(name: string, topic: string, data: unknown, left: () => void): SentCall<unknown>;
+  readonly unreachableMillis: number;
 }
 
 /** One life of a program. */
@@ -78,7 +81,15 @@ export class Program {
         this.handlers.set(topic, handler);
         return () => void this.handlers.delete(topic);
       },
-      call: (to, topic, data, limits) => this.#call(to, topic, data, limits),
+      call: (to, topic, data, { timeoutMillis }) => {
+        const { answer, cancel } = this.#request(to, topic, data, () => {});
+        const timer = this.clock.after(timeoutMillis, cancel);
+        return answer.finally(() => timer.cancel());
+      },
+      request: (...request) => this.#request(...request),
+      get unreachableMillis() {
+        return stage.unreachableMillis(name);
+      },
     };
     Object.defineProperties(core, { program: { value: messaging }, name: { value: name } });
     this.client = createClient(core);
@@ -117,7 +128,7 @@ export class Program {
     clock.after(millis, () => cluster.revive(this.#address));
   }
 
-  #call(...[to, topic, data, { timeoutMillis }]: Parameters<Messaging['call']>) {
+  #request(...[to, topic, data, left]: Parameters<Messaging['request']>) {
     const { clock, programs } = this.#stage;
     const { promise, resolve, reject } = Promise.withResolvers();
     const copy = (value: unknown) => decodeValue(encodeValue(value, 'data'));
@@ -134,11 +145,9 @@ export class Program {
       const reply = copy(await handler(sent, this.name, this.user));
       return receiver?.run(() => after(backMillis, this, () => resolve(reply)));
     });
-    const timer = this.clock.after(
-      isDisconnected ? 0 : timeoutMillis,
-      fail(isDisconnected ? 'DISCONNECTED' : 'TIMEOUT'),
-    );
-    return promise.finally(() => timer.cancel());
+    if (isDisconnected) this.clock.after(0, fail('DISCONNECTED'));
+    left();
+    return { answer: promise, cancel: fail('TIMEOUT') };
   }
 }
 
@@ -151,6 +160,8 @@ export class Stage {
   /** The latest life of each program. */
   readonly programs = new Map<string, Program>();
   way: (request: Request, from: string) => Way = () => ({});
+  /** For how long a program believes that no caller can reach it. */
+  unreachableMillis: (name: string) => number = () => 0;
   #lives = 0;
 
   /** @param name a letter from a to f, which chooses the server, and anything after it */

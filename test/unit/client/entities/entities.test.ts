@@ -348,4 +348,24 @@ test('what is beyond a limit, or wrong, is refused', async () => {
   assert.is((await errorOf(x.read())).code, 'OVERLOADED');
 });
 
+test('a host that nobody can reach gives up its shards, until it can be reached', async () => {
+  const { stage, clock, host, a, x, seen } = await counters();
+  const b = host('b');
+  const owners = async () => {
+    await clock.elapse(3000);
+    await clock.until(Promise.all([...'0123456789'].map((id) => a.all.get(id).read())));
+    return [a, b].map(({ all }) => all.metrics().loaded > 0);
+  };
+  await clock.until(x.add(1));
+  stage.unreachableMillis = (name) => (name === 'a' ? never : 0);
+  assert.equal(await owners(), [false, true]);
+  assert.equal(
+    seen.errors.map(({ code }) => code),
+    ['UNREACHABLE'],
+  );
+  stage.unreachableMillis = () => 0;
+  assert.equal(await owners(), [true, true]);
+  assert.is(await clock.until(x.read()), 1);
+});
+
 test.run();
