@@ -99,11 +99,14 @@ export class EntityWorld implements BankWorld {
     fault();
   }
 
-  /** The owner, and one of its callers, learn of that only later. */
+  /** The owner, and one of its callers, learn of that only later. That caller looks at the
+   * accounts just after the next owner has written to them. */
   #revokeLeaseOf(program: BankProgram): void {
     const { client } = this.#operator;
-    for (const one of [program, this.#pick([...this.#hosts])])
-      one.blindUntil = this.#cluster.now + 1500;
+    const [blind, sighted] = [...this.#hosts].filter((other) => other !== program);
+    for (const one of [program, blind]) if (one) one.blindUntil = this.#cluster.now + 1000;
+    sighted?.callLater(30, 'writeAll');
+    for (const millis of [100, 200]) blind?.callLater(millis, 'lookAtAll');
     const revoke = async () => {
       const { keys } = await client.range({ prefix: 'shards/entities/bank//participant/' });
       const own = keys.find(({ value }) => asText(value) === program.client.name);

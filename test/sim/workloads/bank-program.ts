@@ -82,6 +82,13 @@ export class BankProgram {
     });
   }
 
+  /** Makes these calls of the ledger after a time. */
+  callLater(millis: number, calls: 'writeAll' | 'lookAtAll'): void {
+    const accounts = this.#set as Entities<unknown> as Entities<BankMethods> | null;
+    if (accounts === null) return;
+    this.process.after(millis, () => this.#bank.ledger[calls](accounts, this.process.name));
+  }
+
   run(work: () => unknown): void {
     const { scheduler } = this.#bank.world;
     scheduler.at(scheduler.nowMillis, this.process, work);
@@ -112,7 +119,7 @@ export class BankProgram {
   async #misbehave(hasCalled: boolean): Promise<void> {
     const once = (inAbout: number) => this.#bank.isFaulty && this.#rng.below(inAbout) === 0;
     if (once(8)) await this.#sleep(this.#pick([2, 2, 20, 350]));
-    if (hasCalled && once(60)) {
+    if (hasCalled && once(25)) {
       // The held entities give up, and the commit comes all the same.
       this.muteUntil = this.#now + 2400;
       await this.#sleep(2400);

@@ -26,6 +26,8 @@ import {
 /** The errors after which a call may have been stored. */
 const doubts = ['TIMEOUT', 'DISCONNECTED'];
 
+const brief = { timeoutMillis: 1000 };
+
 /** What callers were told. */
 export class Ledger {
   readonly totals = { acknowledged: 0, payments: 0, failed: 0 };
@@ -74,6 +76,26 @@ export class Ledger {
       pay,
       pay,
     ])();
+  }
+
+  /** Writes to every account. Never rejects. */
+  writeAll(accounts: Entities<BankMethods>, caller: string): void {
+    for (const id of accountIds) void this.#note(caller, (tag) => accounts.get(id).count(tag));
+  }
+
+  /** Looks at every account, by reads or by payments that throw. Never rejects. */
+  lookAtAll(accounts: Entities<BankMethods>, caller: string): void {
+    const isByReads = this.#pick([true, false]);
+    const from = this.#pick(accountIds);
+    const leaf = { parts: [], isParallel: false, isOptional: false };
+    for (const id of accountIds.filter((other) => other !== from)) {
+      const account = accounts.get(isByReads ? id : from);
+      void this.#note(caller, async (tag) => {
+        if (isByReads) return { entries: [], sights: [sightOf(id, (await account.read()).log)] };
+        const parts = [{ ...leaf, tag: `${tag}.0`, id, isOptional: true }];
+        return account.pay({ ...leaf, tag, id: from, parts, mustFail: true }, brief);
+      });
+    }
   }
 
   /** @param paid the keys with the prefix `paid/` @returns the violations */

@@ -33,6 +33,8 @@ export interface Payment {
   readonly isParallel: boolean;
   /** Whether its caller goes on if it fails. */
   readonly isOptional: boolean;
+  /** Whether its method throws after its calls. @default it does so only by chance */
+  readonly mustFail?: boolean;
   /** An account that gets 1 by a send. */
   readonly gift?: { readonly to: string; readonly delayMillis: number } | undefined;
   /** An account that counts the payment by a call that commits alone. */
@@ -106,9 +108,11 @@ export function bankOf(teller: Teller): EntitiesOptions<Account, BankMethods> {
           const order = gift.delayMillis > 0 ? '' : `${context.id} ${account.log.length}`;
           context.send(receiver, { delayMillis: gift.delayMillis }).take(`${tag}>${order}`);
         }
-        await teller.misbehave(entries.length > 0).catch(() => {
+        const fail = (): never => {
           throw new Error(JSON.stringify({ entries: [], sights }));
-        });
+        };
+        if (payment.mustFail) fail();
+        await teller.misbehave(entries.length > 0).catch(fail);
         return { entries: [entry, ...entries], sights };
       },
       async take(account, tag, context) {
