@@ -106,7 +106,7 @@ export class EntityWorld implements BankWorld {
     const [blind, sighted] = [...this.#hosts].filter((other) => other !== program);
     for (const one of [program, blind]) if (one) one.blindUntil = this.#cluster.now + 1000;
     sighted?.callLater(30, 'writeAll');
-    for (const millis of [100, 200]) blind?.callLater(millis, 'lookAtAll');
+    for (const millis of [70, 140, 210]) blind?.callLater(millis, 'lookAtAll');
     const revoke = async () => {
       const { keys } = await client.range({ prefix: 'shards/entities/bank//participant/' });
       const own = keys.find(({ value }) => asText(value) === program.client.name);

@@ -85,10 +85,10 @@ export class Ledger {
 
   /** Looks at every account, by reads or by payments that throw. Never rejects. */
   lookAtAll(accounts: Entities<BankMethods>, caller: string): void {
-    const isByReads = this.#pick([true, false]);
-    const from = this.#pick(accountIds);
+    const isByReads = this.#pick([true, false, false]);
     const leaf = { parts: [], isParallel: false, isOptional: false };
-    for (const id of accountIds.filter((other) => other !== from)) {
+    for (const id of accountIds) {
+      const from = this.#pick(accountIds.filter((other) => other !== id));
       const account = accounts.get(isByReads ? id : from);
       void this.#note(caller, async (tag) => {
         if (isByReads) return { entries: [], sights: [sightOf(id, (await account.read()).log)] };
