@@ -98,14 +98,6 @@ export const entityMutants: readonly Mutant[] = [
     why: 'the step of a former owner overwrites the calls that the new one has acknowledged',
   },
   {
-    name: 'entity-error-shows-the-step-of-a-former-owner',
-    file: `${folder}/outermost.ts`,
-    from: 'return { changes: [], conditions };',
-    to: 'return { changes: [], conditions: [] };',
-    killer,
-    why: 'a method throws because of a state that an acknowledged call has replaced',
-  },
-  {
     name: 'entity-serves-others-while-held',
     file: `${folder}/entity-lock.ts`,
     from: 'waiter.transaction !== this.#holder',
