@@ -6,7 +6,7 @@
  * Invariants: the server waits only while a leader can still do something for it, so a whole
  * cluster stops quickly, together or in turn. Its time limit begins anew whenever the majority
  * needs it. A server that has led exits only after its successor has committed, so it can answer
- * all requests that it took as the leader. Source: docs/adr/0010, 0042.
+ * all requests that it took as the leader. Source: docs/adr/0005, 0010.
  */
 
 import type { BaseDeps } from '../../base/base-deps.ts';

@@ -5,7 +5,7 @@
  * ends when this server sees the target's term, or with an error after a timeout.
  * Invariants: only a voter of the incoming set is asked to campaign. No proposal is refused before
  * the target has stored all that the log had when the transfer began.
- * Source: Raft thesis 3.10; docs/adr/0042.
+ * Source: Raft thesis 3.10; docs/adr/0005.
  */
 
 import type { Message } from '../messages.ts';

@@ -1,5 +1,5 @@
 /**
- * Counts what an orderly change of a cluster costs its clients (docs/adr/0042).
+ * Counts what an orderly change of a cluster costs its clients (docs/adr/0005).
  *
  * Properties: no request fails, and no write is sent twice. Compared with the slowest request of
  * the same client before, a change of the leader adds at most three round trips and three disk
