@@ -5,7 +5,6 @@
 
 import { invalidInput, type QuorateError } from '../../base/errors.ts';
 import { entityTakes } from '../arguments.ts';
-import { encodeWhole } from '../support/structured.ts';
 import type { EntityContext, EntityStorage } from '../types/entity-shapes.ts';
 import { encoded } from './protocol.ts';
 import { currentRun, type Run } from './run.ts';
@@ -82,8 +81,7 @@ function viewOf({ scene: { storage } }: Run, running: () => Run): EntityStorage 
       const keys = storage.keys().filter((key) => key.startsWith(begin));
       return new Map(keys.sort().map((key) => [key, decoded(storage.get(key)) as never]));
     },
-    put: (key, value) =>
-      running().draft.put(entityTakes.key(key), encoded(value, 'the value', encodeWhole)),
+    put: (key, value) => running().draft.put(entityTakes.key(key), encoded(value, 'the value')),
     delete: (key) => running().draft.delete(entityTakes.key(key)),
     deleteAll: () => running().draft.deleteAll(),
   };

@@ -10,7 +10,7 @@ import * as v from 'valibot';
 import { QuorateError } from '../../base/errors.ts';
 import type { Failure } from '../fleet/handlers.ts';
 import { copied } from '../support/bytes.ts';
-import { encodeValue } from '../support/structured.ts';
+import { encodeWhole } from '../support/structured.ts';
 import type { Change, Condition } from './changes.ts';
 
 /** Largest argument, result or stored value, bytes. A result must fit into a value of a key. */
@@ -188,8 +188,8 @@ export function depthOf(data: unknown): number {
 }
 
 /** Encodes an argument, a result or a stored value. @throws QuorateError BAD_REQUEST, TOO_LARGE */
-export function encoded(value: unknown, name: string, encode = encodeValue): Uint8Array {
-  const bytes = encode(value, name);
+export function encoded(value: unknown, name: string): Uint8Array {
+  const bytes = encodeWhole(value, name);
   if (bytes.length <= valueBytesMax) return copied(bytes);
   const message = `${name} has ${bytes.length} bytes, and may have ${valueBytesMax}`;
   throw new QuorateError('TOO_LARGE', message);

@@ -357,7 +357,10 @@ export class Program implements Fleet {
     if (!isFinal(info.code)) return;
     const error = QuorateError.from(info);
     if (info.code === 'PERMISSION_DENIED') this.#handlers.refuseAll(error);
-    if (!this.#sends.refuse(error)) this.#report('this program cannot join again', error);
+    // A client that only sends misses nothing: its next call gets the error.
+    const onlySends = this.#identity.kind === 'caller' && !this.#handlers.hasTopics;
+    if (this.#sends.refuse(error) || onlySends) return;
+    this.#report('this program cannot join again', error);
   }
 
   /** Rejects in a later turn. A refusal for overload waits, so that a loop of retries cannot spin. */

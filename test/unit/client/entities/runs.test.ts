@@ -170,7 +170,7 @@ test('an idempotency key belongs to one user and one method, also without a writ
   }
 });
 
-test('a storage refuses an object with private fields, but not with public ones', async () => {
+test('an object with private fields is refused wherever it goes, unlike public ones', async () => {
   class Hidden {
     readonly #items = ['tea'];
     get size() {
@@ -182,9 +182,14 @@ test('a storage refuses an object with private fields, but not with public ones'
   }
   const { clock, x, fails } = await counters({
     hidden: (_, { storage }) => storage.put('cart', [new (class extends Hidden {})()]),
+    asResult: () => new Hidden(),
+    asArgument: (_, __, all) => all.get('y').add(new Hidden() as never),
+    asSend: (_, { send }, all) => send(all.get('y')).add(new Hidden() as never),
     open: (_, { storage }) => [storage.put('cart', new Open()), storage.get('cart')][1],
   });
-  assert.match((await fails(x.run('hidden'))).message, 'private fields');
+  for (const script of ['hidden', 'asResult', 'asArgument', 'asSend']) {
+    assert.match((await fails(x.run(script))).message, 'private fields', script);
+  }
   assert.equal(await clock.until(x.run('open')), { items: ['tea'] });
 });
 
