@@ -1,6 +1,6 @@
 /**
  * Mutants of entities: a call and its calls count together, once and in order, and no answer is
- * stale or shows what is undone. The generated worlds must find each of them.
+ * stale or shows what is undone. The generated worlds must find all but one of them.
  */
 
 import type { Mutant } from './mutant.ts';
@@ -96,6 +96,15 @@ export const entityMutants: readonly Mutant[] = [
     to: '[step?.guard ?? []]',
     killer,
     why: 'the step of a former owner overwrites the calls that the new one has acknowledged',
+  },
+  {
+    name: 'entity-error-shows-the-step-of-a-former-owner',
+    file: `${folder}/outermost.ts`,
+    from: 'return { changes: [], conditions };',
+    to: 'return { changes: [], conditions: [] };',
+    // The worlds rarely let a method throw just when a callee has lost its shard.
+    killer: { file: 'unit/client/entities/transactions.test.ts', test: 'an error is not told' },
+    why: 'a method throws because of a state that an acknowledged call has replaced',
   },
   {
     name: 'entity-serves-others-while-held',

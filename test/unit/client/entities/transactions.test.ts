@@ -6,6 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { EntityContext } from '../../../../src/client/types/entity-shapes.ts';
 import { asText } from '../../../../src/client/values.ts';
+import { shardKeysOf } from '../../../../src/proto/client/shard-keys.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { error } from '../../../support/client/world.ts';
 import { add, type Counter, counters, never, type Script } from './counters.ts';
@@ -30,6 +31,21 @@ test('a throw undoes the calls of a method, apart from those that commit alone',
     [await clock.until(sums, 50), await keys('inbox'), await keys('index')],
     [[0, 2], 0, 0],
   );
+});
+
+test('an error is not told if it may rest on the step of a former owner', async () => {
+  let runs = 0;
+  const failOnce: Script = async (_, __, all) => {
+    await all.get('y').add(1);
+    runs += 1;
+    if (runs > 1) return 'repeated';
+    await a.client.delete(shardKeysOf('entities/counters').shard(shardOfY));
+    return planned();
+  };
+  const { clock, a, client, all, x } = await counters({ failOnce });
+  const shardOfY = client.shards('entities/counters', { count: 256 }).shardOf('y');
+  assert.is(await clock.until(x.run('failOnce')), 'repeated');
+  assert.is(await clock.until(all.get('y').read()), 1);
 });
 
 test('a method that is repeated after a crash counts its calls once', async () => {
