@@ -10,6 +10,7 @@ const faults = new Set();
 /** The latest call of each counter. */
 const latest = new Map();
 let counters;
+let shards;
 let loops;
 let isOver = false;
 
@@ -26,8 +27,15 @@ async function count(id) {
 
 const calls = {
   async start({ targets, name, width }) {
-    counters = (await connect({ targets })).entities(name);
+    const client = await connect({ targets });
+    counters = client.entities(name);
+    shards = client.shards(`entities/${name}`, { count: 256 });
     loops = Array.from({ length: width }, (_, id) => count(`${id}`));
+  },
+  /** How many shards each host owns. */
+  shares() {
+    const owned = shards.owners().filter((owner) => owner !== null);
+    return [...Map.groupBy(owned, ({ value }) => value).values()].map(({ length }) => length);
   },
   /** Waits for the calls that are under way. */
   async awaitRound() {

@@ -13,6 +13,7 @@ import * as assert from 'uvu/assert';
 import type { EntitiesMetrics } from '../../src/index.ts';
 import { canLimitCpu, limitCpu } from '../bench/cpu-limit.ts';
 import { testWith } from '../requirements.ts';
+import { sample } from '../soak.ts';
 import { CalledProcess } from '../support/process/called-process.ts';
 import { eventually } from '../support/process/eventually.ts';
 import { inLab, type Lab } from './lab.ts';
@@ -27,7 +28,7 @@ const test = testWith(...labRequirements, {
 const name = 'counters';
 
 /** How many counters are called at once. Each has one call after the other. */
-const width = 64;
+const width = sample(64, 1000);
 
 interface HostCalls {
   start: { ask: { targets: readonly string[]; name: string }; give: undefined };
@@ -36,6 +37,7 @@ interface HostCalls {
 
 interface CallerCalls {
   start: { ask: HostCalls['start']['ask'] & { width: number }; give: undefined };
+  shares: { ask: null; give: readonly number[] };
   awaitRound: { ask: null; give: undefined };
   stop: { ask: null; give: { faults: readonly string[] } };
 }
@@ -69,11 +71,6 @@ class Hosts implements AsyncDisposable {
     return Promise.all(this.#all.map(({ process }) => process.call('metrics', null)));
   }
 
-  async untilAllServe(): Promise<void> {
-    const isServing = ({ loaded }: EntitiesMetrics) => loaded > 0;
-    await eventually('each host serves', async () => (await this.metrics()).every(isServing));
-  }
-
   async freeze(millis: number): Promise<void> {
     for (const host of this.#all) process.kill(host.process.pid, 'SIGSTOP');
     await pause(millis);
@@ -96,17 +93,21 @@ test(
     const caller = new CalledProcess<CallerCalls>(commandOf(lab, 'counter-caller.mjs'));
     await using _ = { [Symbol.asyncDispose]: () => caller.kill() };
     await caller.call('start', { targets: lab.addresses, name, width });
-    const untilServed = async () => {
-      await hosts.untilAllServe();
+    // Idle shards move first, so a host may get its whole share without any of the counters.
+    const untilServed = async (count: number) => {
+      await eventually(`${count} hosts have equal shares`, async () => {
+        const shares = await caller.call('shares', null);
+        return shares.length === count && shares.every((share) => share === 256 / count);
+      });
       await caller.call('awaitRound', null);
     };
-    await untilServed();
+    await untilServed(2);
     await hosts.growTo(8);
-    await untilServed();
+    await untilServed(8);
     const inGrowth = await errors();
     await hosts.freeze(4000);
     await eventually('each host has lost its lease', async () => !(await errors()).includes(0));
-    await untilServed();
+    await untilServed(8);
     const { faults, ...figures } = await caller.call('stop', null);
     const inAll = await errors();
     console.log(`\n${JSON.stringify({ ...figures, inGrowth, inAll })}`);

@@ -10,6 +10,7 @@ import { type Client, connect } from '../../../src/client/connect.ts';
 import type { TopReport } from '../../../src/client/types/top-shapes.ts';
 import { KVDefinition, WatchDefinition } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import { QuorateDefinition } from '../../../src/proto/generated/quorate/v1/quorate.ts';
+import { rangeOfNames } from '../../../src/state/commands/permission-names.ts';
 import { password, secret, withStage } from '../../support/access/stage.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
@@ -61,6 +62,7 @@ test('the drill: an operator finds and stops a client that floods a prefix at an
       await stage.addUser('ann', [
         { access: 'readWrite', key: text('jobs/'), end: text('jobs0') },
         { access: 'readWrite', key: text('lock/'), end: text('lock0') },
+        { access: 'write', ...rangeOfNames({ on: 'topics', name: text('news'), isPrefix: false }) },
       ]);
       await eventually('two members', () => other.status().members.length === 2);
       const targets = [other.addresses[0] as string];
@@ -89,7 +91,7 @@ test('the drill: an operator finds and stops a client that floods a prefix at an
       assert.equal(hers.map(({ isClosed }) => isClosed).sort(), [false, true]);
       assert.not.ok(hers.some((one) => one.address === address));
 
-      await times(100, () => ann.broadcast('news').catch(() => {}));
+      await times(100, () => ann.broadcast('news'));
       assert.ok(namesOf((await operator.top({ limit: 50 })).busiest).includes('topics news'));
 
       await quorate(operator, 'user limit ann --requests-per-second 20');
