@@ -13,6 +13,11 @@ const calls = {
     counters = client.entities(name, {
       load: ({ storage }) => ({ sum: storage.get('sum') ?? 0 }),
       methods: {
+        async transfer(counter, to, { storage }) {
+          await counters.get(to).add(1);
+          counter.sum -= 1;
+          storage.put('sum', counter.sum);
+        },
         add(counter, amount, { storage, setAlarm }) {
           if (counter.sum === 0) setAlarm(86_400_000);
           counter.sum += amount;
