@@ -14,6 +14,7 @@ import type { Index, MemberId, MemberInfo } from '../../raft/types.ts';
 import type { MemberRecord } from '../../transport/messages/member-record.ts';
 import { RecentEvents } from '../gossip/recent-events.ts';
 import { stallingLinks } from '../gossip/stalling-links.ts';
+import { areMostAtEase } from './planner/leadership.ts';
 import {
   goneWord,
   isDead,
@@ -110,7 +111,7 @@ export class MemberTracker {
     this.#deps = deps;
   }
 
-  /** How much longer this leader's local health has lately been bad than good, milliseconds. */
+  /** How much longer this leader has lately been unwell alone than not, milliseconds. */
   get unwellForMillis(): number {
     return this.#unwellForMillis;
   }
@@ -131,7 +132,7 @@ export class MemberTracker {
     const { gossip, policy } = this.#deps;
     const step = Math.min(stepMillisMax, nowMillis - (this.#observedAt ?? nowMillis));
     this.#observedAt = nowMillis;
-    const unwell = this.#unwellForMillis + (gossip.localHealthGood() ? -step : step);
+    const unwell = this.#unwellForMillis + (this.#isUnwellAlone(status) ? step : -step);
     this.#unwellForMillis = Math.min(Math.max(0, unwell), 2 * policy().deadAfterMillis);
     const { members } = status.configuration;
     for (const { id, peerId } of members) {
@@ -147,6 +148,17 @@ export class MemberTracker {
     for (const id of this.#seen.keys()) if (!isMember(id)) this.#seen.delete(id);
     this.#failures.keep(isMember);
     this.#observeStalls(members);
+  }
+
+  /** An overload that all share does not count. Otherwise the leader would hand over at its end,
+   * when the others recover a moment sooner. */
+  #isUnwellAlone({ configuration: { members, voters }, progress }: CoreStatus): boolean {
+    const { gossip } = this.#deps;
+    if (gossip.localHealthGood()) return false;
+    const others = members.filter(
+      ({ id }) => id !== this.#self && voters.includes(id) && progress.get(id)?.recentlyActive,
+    );
+    return areMostAtEase(others.map(({ peerId }) => gossip.record(peerId)));
   }
 
   #observeStalls(members: readonly MemberInfo[]): void {

@@ -21,7 +21,7 @@ import {
   problemOf,
 } from './member-health.ts';
 import { bestOf } from './placement.ts';
-import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.ts';
+import { type MemberReport, nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.ts';
 
 /** A voter is clearly faster if it saves this share of the leader's round trip to a majority, and
  * at least this many milliseconds. Smaller differences also come from load. */
@@ -94,13 +94,15 @@ function causesStalls({ members }: PlannerInput, id: MemberId): boolean {
  */
 function isOverloaded(input: PlannerInput, id: MemberId): boolean {
   if (id !== input.leader) return (reportOf(input, id)?.localHealth ?? 0) > 0;
-  const isUnwell = (voter: MemberId): boolean => {
-    const report = reportOf(input, voter);
-    return report === null || report.localHealth > 0 || report.loopDelayMillis > 0;
-  };
   const others = input.configuration.voters.filter((voter) => voter !== id && isUp(input, voter));
   const isLasting = input.unwellForMillis >= input.policy.deadAfterMillis;
-  return isLasting && others.filter(isUnwell).length * 2 < others.length;
+  return isLasting && areMostAtEase(others.map((voter) => reportOf(input, voter)));
+}
+
+/** Whether more than half of these servers report that they are healthy, and not even busy. */
+export function areMostAtEase(reports: readonly (MemberReport | null)[]): boolean {
+  const atEase = reports.filter((one) => one?.localHealth === 0 && one.loopDelayMillis === 0);
+  return atEase.length * 2 > reports.length;
 }
 
 /**

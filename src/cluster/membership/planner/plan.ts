@@ -87,7 +87,8 @@ export interface PlannerInput {
   /** Whether the leader's event loop is on time and the leader reaches others. Only then may it
    * declare members dead. */
   readonly localHealthGood: boolean;
-  /** How much longer `localHealthGood` has lately been false than true, milliseconds. */
+  /** How much longer the leader has lately been unwell than not, milliseconds. It counts as unwell
+   * only while most other voters are at ease. */
   readonly unwellForMillis: number;
   /** False for a while after a transfer of the leadership has failed. */
   readonly mayTransfer: boolean;

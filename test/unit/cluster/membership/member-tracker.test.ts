@@ -13,7 +13,7 @@ import { plainReport, well } from './planner-world.ts';
 /** A core's status in which member 7 stands so. */
 function status(match: number, recentlyActive: boolean, lastIndex = 100, commit = 0): CoreStatus {
   const progress = new Map([[7, { match, recentlyActive }]]);
-  const configuration = { members: [{ id: 7, peerId: 'p7' }] };
+  const configuration = { members: [{ id: 7, peerId: 'p7' }], voters: [1, 7] };
   return { lastIndex, commit, progress, configuration } as unknown as CoreStatus;
 }
 
@@ -154,6 +154,18 @@ test("the leader's bad health adds up, and a good moment does not end it", () =>
   watch.isWell = true;
   lookOn(watch, status(100, true), [10_100, 30_000]);
   assert.is(watch.tracker.unwellForMillis, 0);
+});
+
+test('bad health that the leader shares with the others does not add up', () => {
+  for (const trouble of [{ localHealth: 3 }, { loopDelayMillis: 64 }]) {
+    const watch = new Watch();
+    watch.isWell = false;
+    watch.report = { ...plainReport, ...trouble };
+    lookOn(watch, status(100, true), [0, 20_000]);
+    watch.report = plainReport;
+    lookOn(watch, status(100, true), [20_100, 21_000]);
+    assert.is(watch.tracker.unwellForMillis, 1000);
+  }
 });
 
 test('another term of leading begins from nothing, and who is gone is forgotten', () => {
