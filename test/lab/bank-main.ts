@@ -52,6 +52,11 @@ const calls = {
     accounts = client.entities('bank', { ...bank, methods, onError: () => {} });
     await accounts.ready({ timeoutMillis: 60_000 });
   },
+  /** Sets the wall clock of this program a day ahead. */
+  async skipDay() {
+    const { now } = Date;
+    Date.now = () => now() + 86_400_000;
+  },
   async beginCalls(caller: string) {
     isCalling = true;
     void call(caller);

@@ -78,7 +78,7 @@ test(
     assert.equal(await caller.call('countOnce', 'before~'), first);
 
     await killed.kill();
-    await programs.host(3, false);
+    const last = await programs.host(3, false);
     await progress(caller, 'payments', 3);
     process.kill(kept.pid, 'SIGSTOP');
     await pause(4000);
@@ -89,6 +89,11 @@ test(
     await progress(oldCaller, 'payments', 3);
 
     await Promise.all(callers.map((one) => one.call('endCalls', undefined)));
+    // An alarm or a send that was running on two lost hosts is held back for an hour.
+    await Promise.all([kept, last].map((host) => host.call('close', undefined)));
+    const tomorrow = await programs.start(2, false);
+    await tomorrow.call('skipDay', undefined);
+    await tomorrow.call('host', false);
     const isDone = async () => (await caller.call('dueTimes', undefined)).length === 0;
     await eventually('the last alarms and sends', isDone);
     for (const one of callers) assert.equal(await one.call('check', undefined), []);
