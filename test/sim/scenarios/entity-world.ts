@@ -48,9 +48,7 @@ export class EntityWorld implements BankWorld {
     for (const server of cluster.hosts) if (!server.isUp) server.start();
     // By then no program is paused, and no message is still to be sent late.
     cluster.pass(3000);
-    this.#finishWork();
-    const [accounts, paid] = this.#ask(() => audit(this.#operator.client));
-    const violations = this.ledger.check(accounts, paid);
+    const violations = this.#violationsAtRest();
     demand(violations.length === 0, () => violations.slice(0, 3).join('; '));
   }
 
@@ -113,6 +111,20 @@ export class EntityWorld implements BankWorld {
       if (own !== undefined) await client.revokeLease(own.lease);
     };
     this.#operator.run(() => revoke().catch(() => {}));
+  }
+
+  /** Checks the bank at a time without writes. The last calls may still be under way, and one that
+   * commits during the audit would look lost, as would its sends. */
+  #violationsAtRest(): readonly string[] {
+    const { client } = this.#operator;
+    const revision = () => this.#ask(() => client.range('any')).revision;
+    for (let tries = 1; ; tries++) {
+      const before = revision();
+      this.#finishWork();
+      const violations = this.ledger.check(...this.#ask(() => audit(client)));
+      if (revision() === before) return violations;
+      demand(tries < 50, () => 'the bank does not come to rest');
+    }
   }
 
   /** What is due must run without help. What waits longer runs on a host of a later day. */

@@ -150,7 +150,7 @@ export class BankProgram {
     }
   }
 
-  /** Loses and delays messages and replies, as `call` may. */
+  /** Loses and delays messages and replies, as `call` and `request` may. */
   #disturb(program: Program): void {
     const call = program.call.bind(program);
     program.call = async <Reply>(...[name, topic, data, limits]: Parameters<typeof call>) => {
@@ -162,6 +162,17 @@ export class BankProgram {
       if (!isMuted) this.process.after(fate === 0 ? 0 : this.#pick([150, 1200]), send);
       await this.#sleep(limits?.timeoutMillis ?? 0);
       throw new Error('the message or its reply was lost');
+    };
+    const request = program.request.bind(program);
+    program.request = <Reply>(...[name, topic, data, left]: Parameters<typeof request>) => {
+      const fate = this.#bank.isFaulty ? this.#rng.below(80) : -1;
+      if (fate !== 0 && fate !== 1) return request<Reply>(name, topic, data, left);
+      const copy = structuredClone(data);
+      const send = () => void call(name, topic, copy).catch(() => {});
+      this.process.after(fate === 0 ? 0 : this.#pick([150, 1200]), send);
+      this.process.after(0, left);
+      const { promise, reject } = Promise.withResolvers<Reply>();
+      return { answer: promise, cancel: () => reject(new Error('the reply was lost')) };
     };
   }
 
