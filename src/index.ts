@@ -37,6 +37,7 @@ export { connect } from './client/connect.ts';
 export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from './client/options.ts';
 export type * from './client/types/calls.ts';
 export type * from './client/types/entity-shapes.ts';
+export type * from './client/types/entity-view-shapes.ts';
 export type * from './client/types/fleet-shapes.ts';
 export type * from './client/types/group-shapes.ts';
 export type * from './client/types/key-shapes.ts';

@@ -92,6 +92,7 @@ import type {
   EntityMethods,
   SendOptions,
 } from './types/entity-shapes.ts';
+import type { ListEntitiesOptions } from './types/entity-view-shapes.ts';
 import type {
   ConsumeOptions,
   DeadLetterOptions,
@@ -220,6 +221,9 @@ export function isMethodName(name: string): boolean {
   return name !== 'then' && name !== 'toJSON' && !(name in Object.prototype);
 }
 
+const setName = v.pipe(line(1, machineNameBytesMax), lockName);
+const entityId = line(1, 255);
+
 const leaseIds = v.pipe(
   listOf(leaseId),
   v.maxLength(leasesPerCommandMax, `must have a length of at most ${leasesPerCommandMax}`),
@@ -279,6 +283,7 @@ function call<const Arguments extends Readonly<Record<string, unknown>>>(
 }
 
 const readOfStream = call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) });
+const ofEntity = call({ set: setName, id: entityId, options: callOptions });
 const ofGroup = call({ group: streamName, options: streamOptions });
 
 /** The functions that check and parse the arguments of `Client`, by method and argument name. */
@@ -481,7 +486,7 @@ export const takes = {
     handler: v.optional(callback<ShardHandler>()),
   }),
   entities: call({
-    name: v.pipe(line(1, machineNameBytesMax), lockName),
+    name: setName,
     options: v.optional(
       objectOf<Hosting>()({
         load: callback<Hosting['load']>(),
@@ -496,6 +501,24 @@ export const takes = {
       }),
     ),
   }),
+  entitySets: call({ options: callOptions }),
+  listEntities: call({
+    set: setName,
+    options: optionsOf<ListEntitiesOptions>()({
+      ...limits,
+      prefix: v.optional(line(0, 255), ''),
+      after: v.optional(entityId),
+      limit: v.optional(v.pipe(count, v.maxValue(1000, 'at most 1000')), 100),
+      stuck: v.optional(flag, false),
+      oldMillis: v.optional(waitLimit, 10_000),
+    }),
+  }),
+  showEntity: ofEntity,
+  cancelEntity: ofEntity,
+  ringEntity: ofEntity,
+  reloadEntity: ofEntity,
+  deleteEntity: ofEntity,
+  dropSends: call({ set: setName, id: entityId, method: line(1, 1024), options: callOptions }),
   machine: call({
     name: v.pipe(line(1, machineNameBytesMax), lockName),
     options: objectOf<MachineOptions<object, unknown, unknown>>()({
@@ -557,7 +580,7 @@ const entityDelay = v.pipe(
 
 /** The functions that check and parse the arguments of entities, and of their storage. */
 export const entityTakes = call({
-  id: line(1, 255),
+  id: entityId,
   options: optionsOf<EntityCallOptions>()({
     ...limits,
     ...once,

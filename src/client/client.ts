@@ -7,6 +7,7 @@
 import { QuorateError } from '../base/errors.ts';
 import { Caller } from './calls/caller.ts';
 import { DeadLetterCalls } from './calls/dead-letter-calls.ts';
+import { EntityCalls } from './calls/entity-calls.ts';
 import { FenceOrigins } from './calls/fence-origins.ts';
 import { FleetCalls, type Running } from './calls/fleet-calls.ts';
 import { Consumers, GroupCalls } from './calls/group-calls.ts';
@@ -45,7 +46,8 @@ export interface Client
         GroupCalls &
         DeadLetterCalls &
         OperatorCalls &
-        FleetCalls
+        FleetCalls &
+        EntityCalls
     > {
   /** The name by which other members call this program: its own if it has joined, else that of its
    * embedded server. Null: it has neither, and so can only send. */
@@ -122,6 +124,7 @@ export function createClient(core: ClientCore): Client {
     ...methodsOf(groups),
     ...methodsOf(new DeadLetterCalls(streams, groups)),
     ...methodsOf(new FleetCalls(caller, parts, running)),
+    ...methodsOf(new EntityCalls(caller, keys)),
     ...methodsOf(operator),
     ...messages.methods,
     name: core.name,

@@ -16,6 +16,7 @@ import type { OwnedShard } from './owned-shard.ts';
 import { notHere, type Outcome, type Transaction } from './protocol.ts';
 import { Run, type RunEnd, type Scene, type Task } from './run.ts';
 import { Storage } from './storage.ts';
+import { TimerLock } from './timer-lock.ts';
 
 /** A run that makes others wait for this long is reported, milliseconds: the default time limit of
  * a call. */
@@ -45,6 +46,7 @@ export class Activation {
   /** Whether any call has come. Otherwise only an alarm has loaded the entity, and it leaves. */
   wasCalled = false;
   readonly #leave: () => void;
+  #timers: TimerLock | undefined;
   #scene: Scene | null = null;
   #loaded: { readonly state: never } | null = null;
   #reported: Run | null = null;
@@ -68,6 +70,11 @@ export class Activation {
     return this.#loaded !== null;
   }
 
+  get timers(): TimerLock {
+    this.#timers ??= new TimerLock();
+    return this.#timers;
+  }
+
   get waiting(): string[] {
     return [...this.waiters].flatMap((waiter) => waiter());
   }
@@ -86,6 +93,11 @@ export class Activation {
     return this.#scene;
   }
 
+  /** Waits until the earlier runs are stored, or have failed. The caller must have the lock. */
+  async settle(): Promise<void> {
+    await this.#scene?.gate.drained().catch(() => {});
+  }
+
   /** Runs a task. Its writes stay in the storage only if the outcome is a result. The caller must
    * have the lock. @param prepare may write to the draft before the program does */
   async execute(
@@ -94,10 +106,14 @@ export class Activation {
     prepare?: (run: Run) => void,
   ): Promise<Ended> {
     const run = new Run(task, transaction, this.#scene as Scene);
-    const { suspects, names } = this.deps;
+    const { suspects, names, errors } = this.deps;
     const mark = task.isSuspect ? names.running(this.id, run.callId) : null;
     using marked = mark ? await suspects.mark(mark, this.shard.store, transaction.isSuspect) : null;
-    if (mark && marked === null) return { run, outcome: { failed: heldBack(run) }, mark };
+    if (mark && marked === null) {
+      const failed = heldBack(run);
+      errors.failed(this.id, task, failed);
+      return { run, outcome: { failed }, mark };
+    }
     if (this.shard.lock.signal.aborted) return { run, outcome: notHere };
     prepare?.(run);
     this.run = run;
@@ -108,18 +124,23 @@ export class Activation {
     const outcome = this.#outcomeOf(run, end);
     // A method may have changed the state before it threw, even if it wrote nothing.
     if (!('result' in outcome) || run.draft.wasCleared) this.unload();
-    if ('result' in outcome) return { run, outcome };
+    if ('result' in outcome) {
+      errors.returned(this.id, task);
+      return { run, outcome };
+    }
     run.state = 'failed';
     run.draft.undo();
     run.branch?.undo();
-    return { run, outcome, thrown: 'thrown' in end ? end.thrown : undefined };
+    const thrown = 'thrown' in end ? end.thrown : undefined;
+    if ('failed' in outcome) errors.failed(this.id, task, outcome.failed, thrown);
+    return { run, outcome, thrown };
   }
 
   /** Names the current run in `onError`, once, if it has made callers wait for long. */
   reportSlowRun(): void {
     const { run } = this;
     if (run === null || run === this.#reported) return;
-    const millis = Math.round(this.deps.core.clock.monotonicMillis() - run.beganAt);
+    const millis = run.ageMillis;
     if (millis < slowMillis) return;
     this.#reported = run;
     const message = `${run.subject} has run for ${millis} ms, and other calls wait for it`;

@@ -89,6 +89,12 @@ export class Agenda {
     else this.expect(item.at);
   }
 
+  /** Call this when an operator has run or deleted a part of this item. That ends its pause. */
+  resume(item: Due): void {
+    this.#refusals.delete(item.key);
+    if (this.#paused.delete(item.key)) this.found(item);
+  }
+
   /** Handles items until the signal is aborted. */
   async run(): Promise<void> {
     while (!this.#options.signal.aborted) {

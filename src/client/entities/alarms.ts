@@ -11,21 +11,21 @@ import type { Due } from './names.ts';
 import { amend, transact } from './outermost.ts';
 import { notHere } from './protocol.ts';
 import { type Alarm, Draft } from './storage.ts';
-import { noResult, postpone, timedTask } from './timed-tasks.ts';
+import { type Handled, noResult, postpone, timedTask } from './timed-tasks.ts';
 
-/** Runs the alarm that has this key in the index.
- * @returns the pause before the next try, milliseconds; null: the key is gone */
+/** Runs the alarm that has this key in the index. The caller must keep the entity. */
 export async function ring(
   entity: Activation,
   due: Due,
   isSuspect: (alarm: Alarm) => boolean,
-): Promise<number | null> {
+): Promise<Handled> {
   const { deps, shard } = entity;
-  using _ = entity.keep();
   let alarm: Alarm | undefined;
   let wasSuspect: boolean | undefined;
   const done = await transact(entity, {
     ...timedTask,
+    kind: 'alarm',
+    method: null,
     title: 'the alarm',
     mayBeRepeat: true,
     get name() {
@@ -50,11 +50,13 @@ export async function ring(
   });
   const outcome = await done.confirmed;
   if ('result' in outcome && alarm === undefined) await removeFromIndex(entity, due);
-  if (!('failed' in outcome)) return 'result' in outcome ? null : retryMillis;
+  if ('result' in outcome) return { ran: alarm ? 1 : 0, stopped: null, pauseMillis: null };
+  const unfinished = { ran: 0, stopped: outcome, pauseMillis: retryMillis };
+  if (!('failed' in outcome)) return unfinished;
   const { counts, at, changes } = postpone(entity, alarm ?? { failures: 0 }, done, outcome.failed);
-  if (alarm === undefined) return retryMillis;
+  if (alarm === undefined) return unfinished;
   await move(entity, { id: alarm.id, at, ...counts }, changes);
-  return null;
+  return { ...unfinished, pauseMillis: null };
 }
 
 /** If someone has deleted the entity's keys, the key in the index would be found for ever. */

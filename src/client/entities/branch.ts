@@ -7,6 +7,7 @@
 
 import { Backoff } from '../../base/backoff.ts';
 import type { Timer } from '../../base/clock.ts';
+import type { EntityRun } from '../types/entity-view-shapes.ts';
 import type { Change, Condition } from './changes.ts';
 import type { HostDeps } from './host-deps.ts';
 import type { Notice, Outcome, Part, Repeat, Transaction } from './protocol.ts';
@@ -14,6 +15,8 @@ import type { Notice, Outcome, Part, Repeat, Transaction } from './protocol.ts';
 /** The pauses between the notices that a transaction still runs, milliseconds. Their replies find
  * the deadlocks of held entities. The longest is half of the shortest `ttlMillis`. */
 const beats = new Backoff(100, 500);
+
+type Callee = EntityRun['awaits'][number];
 
 /** What the calls of one run have done. */
 export class Branch {
@@ -28,8 +31,8 @@ export class Branch {
   /** What waits for each held entity, by its address. */
   readonly #waiting = new Map<string, readonly string[]>();
   readonly #stop = new AbortController();
-  /** The ends of the calls that are under way. */
-  readonly #open = new Set<Promise<unknown>>();
+  /** The calls that are under way, by their ends. */
+  readonly #open = new Map<Promise<unknown>, Callee>();
   #lastCall: Promise<unknown> = Promise.resolve();
   #beat: Timer | undefined;
   #isClosed = false;
@@ -55,6 +58,11 @@ export class Branch {
     return [...this.#waiting.values()].flat();
   }
 
+  /** The calls that are under way. */
+  get awaited(): Callee[] {
+    return [...this.#open.values()];
+  }
+
   /** Whether a call has written something that is still to be stored. */
   get hasWritten(): boolean {
     return this.parts.some(({ step }) => step !== undefined);
@@ -71,18 +79,18 @@ export class Branch {
   }
 
   /** Makes a call, which the run waits for even if its method does not. */
-  call<Result>(make: () => Promise<Result>): Promise<Result> {
+  call<Result>(callee: Callee, make: () => Promise<Result>): Promise<Result> {
     const result = this.#transaction.isSerial ? this.#lastCall.then(make) : make();
     const forget = () => this.#open.delete(ended);
     const ended: Promise<unknown> = result.then(forget, forget);
-    this.#open.add(ended);
+    this.#open.set(ended, callee);
     this.#lastCall = ended;
     return result;
   }
 
   /** Resolves when the calls that are under way have ended. */
   async settled(): Promise<void> {
-    await Promise.all(this.#open);
+    await Promise.all(this.#open.keys());
   }
 
   /** Gathers what a call has returned. */

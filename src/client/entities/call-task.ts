@@ -39,6 +39,8 @@ export class CallTask implements OutermostTask, NestedTask {
   hasBegun = false;
   /** The outcome that may be told; null: it is not known yet. */
   outcome: Outcome | null = null;
+  readonly kind = 'call';
+  readonly method: string;
   readonly number: number;
   readonly name: string;
   readonly formerName: string | undefined;
@@ -48,7 +50,6 @@ export class CallTask implements OutermostTask, NestedTask {
   readonly isSuspect: boolean;
   readonly chain: readonly string[];
   readonly #caller: Caller;
-  readonly #method: string;
   readonly #record: NamedRecord | null;
   /** The argument of the run. The caller may give the call up while its entity loads. */
   #argument: Uint8Array = new Uint8Array();
@@ -64,7 +65,7 @@ export class CallTask implements OutermostTask, NestedTask {
     this.user = user;
     this.chain = request.chain ?? [];
     this.#caller = caller;
-    this.#method = method;
+    this.method = method;
     const named = { method, user, keepMillis: call.keepMillis };
     this.#record =
       once === null ? null : new NamedRecord(entity, request.formerOnce ?? once, named);
@@ -73,7 +74,7 @@ export class CallTask implements OutermostTask, NestedTask {
   }
 
   get title(): string {
-    return `the method "${oneLine(this.#method, 64)}"`;
+    return `the method "${oneLine(this.method, 64)}"`;
   }
 
   get transaction() {
@@ -107,8 +108,8 @@ export class CallTask implements OutermostTask, NestedTask {
     if (known !== undefined) return known[1];
     if (!this.#mayBegin) return notHere;
     const { deps, subject } = this.#caller.entity;
-    if (!deps.definition.methods.has(this.#method)) {
-      const message = `the owner of ${subject} has no method "${oneLine(this.#method, 64)}"`;
+    if (!deps.definition.methods.has(this.method)) {
+      const message = `the owner of ${subject} has no method "${oneLine(this.method, 64)}"`;
       return { failed: { code: 'NOT_FOUND', message } };
     }
     this.hasBegun = true;
@@ -130,7 +131,7 @@ export class CallTask implements OutermostTask, NestedTask {
   }
 
   async invoke(state: never, context: EntityContext): Promise<Uint8Array> {
-    const method = this.#caller.entity.deps.definition.methods.get(this.#method);
+    const method = this.#caller.entity.deps.definition.methods.get(this.method);
     return encoded(
       await method?.(state, decodeValue(this.#argument) as never, context),
       'the result',

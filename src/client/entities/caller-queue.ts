@@ -7,6 +7,8 @@
  */
 
 import type { Timer } from '../../base/clock.ts';
+import type { Failure } from '../fleet/handlers.ts';
+import { encodeValue } from '../support/structured.ts';
 import type { Activation } from './activation.ts';
 import { type Caller, CallTask } from './call-task.ts';
 import { breakCycle } from './deadlocks.ts';
@@ -56,6 +58,12 @@ export class CallerQueue implements Caller {
     this.user = user;
     this.outcomes = request.isInDoubt && request.once === null ? null : [];
     this.#forget = forget;
+  }
+
+  /** The method of each call that has not begun, and that its caller still waits for. */
+  get waitingMethods(): string[] {
+    const waiting = this.#tasks.filter(({ hasBegun, outcome }) => !hasBegun && outcome === null);
+    return waiting.map(({ method }) => method);
   }
 
   /** Takes an attempt, which replaces the one before it. */
@@ -204,13 +212,19 @@ export class CallerQueue implements Caller {
   }
 }
 
+/** Each later call of a batch adds up the same failures again. */
+const failureBytes = new WeakMap<Failure, number>();
+
+function failureBytesOf(failure: Failure): number {
+  return failureBytes.getOrInsertComputed(failure, () => encodeValue(failure, 'an error').length);
+}
+
 /** The size of the outcomes of the calls before one, bytes. */
 function bytesOf(outcomes: readonly Numbered[], before: number): number {
   let bytes = 0;
   for (const [number, outcome] of outcomes) {
     if (number >= before) break;
-    // A failure has its text twice, and a character may take three bytes.
-    if ('failed' in outcome) bytes += 64 + 6 * outcome.failed.message.length;
+    if ('failed' in outcome) bytes += 24 + failureBytesOf(outcome.failed);
     else if ('result' in outcome) bytes += 24 + outcome.result.length;
   }
   return bytes;

@@ -61,7 +61,7 @@ async function callFrom(run: Run, router: Router, askOf: () => Ask): Promise<Fin
   }
   const branch = run.openBranch();
   const isNested = isLocal && !ask.options.commitAlone;
-  return branch.call(async () => {
+  return branch.call({ set: names.name, id: ask.id, method: ask.method }, async () => {
     await gate.drained().catch(() => branch.runAgain('alike'));
     return router.call(ask, { run, name, branch, isNested });
   });

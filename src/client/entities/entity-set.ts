@@ -13,6 +13,7 @@ import type { Entities, EntitiesMetrics, Entity, EntityMethods } from '../types/
 import { callEntity } from './calls.ts';
 import { Host } from './host.ts';
 import type { Definition, HostDeps } from './host-deps.ts';
+import { LastErrors } from './last-errors.ts';
 import { type Names, namesOf, shardCount } from './names.ts';
 import { Notifier } from './notifier.ts';
 import { depthOf, encoded } from './protocol.ts';
@@ -52,12 +53,18 @@ export class EntitySet implements Entities<EntityMethods> {
         this.#shardOf,
       );
       this.#host = host;
-      stopHandling = core.program.handle(
+      const stopCalls = core.program.handle(
         names.topic,
         (data, _, user) => host.receive(data, user),
         report,
         depthOf,
       );
+      // A host that may not read this topic serves all the same. An operator learns why it is deaf.
+      const stopRequests = core.program.handle(names.operatorTopic, host.operate, () => {});
+      stopHandling = () => {
+        stopCalls();
+        stopRequests();
+      };
     }
     const options = takes.shards.options({
       count: shardCount,
@@ -119,7 +126,7 @@ export class EntitySet implements Entities<EntityMethods> {
 }
 
 function hostDepsOf(
-  given: Omit<HostDeps, 'results' | 'notifier' | 'suspects' | 'newId'>,
+  given: Omit<HostDeps, 'results' | 'notifier' | 'suspects' | 'errors' | 'newId'>,
 ): HostDeps {
   const { core, names, definition } = given;
   const own = core.uniqueId();
@@ -128,6 +135,7 @@ function hostDepsOf(
     ...given,
     results: new ResultLeases(names, definition.resultBytesMax, given),
     notifier: new Notifier(core),
+    errors: new LastErrors(core.clock, given.warn),
     suspects: new Suspects(given),
     newId: () => `${own}${(count++).toString(36)}`,
   };

@@ -53,6 +53,10 @@ export class Hold {
     this.ended = this.#last();
   }
 
+  get ageMillis(): number {
+    return Math.round(this.#entity.deps.core.clock.monotonicMillis() - this.#beganAt);
+  }
+
   add(step: Taken): void {
     this.steps.push(step);
     this.#alarmAt = Math.min(this.#alarmAt, step.run.draft.alarmAt);
@@ -76,9 +80,7 @@ export class Hold {
 
   hear(notice: Notice): void {
     if (notice.state !== 'running') return this.#end.resolve(notice);
-    const { deps, lock } = this.#entity;
-    const heldMillis = deps.core.clock.monotonicMillis() - this.#beganAt;
-    if (heldMillis < contestedMillisMax || !lock.isWantedByOthers) this.#prolong();
+    if (this.ageMillis < contestedMillisMax || !this.#entity.lock.isWantedByOthers) this.#prolong();
   }
 
   /** Ends the hold without a word of its transaction. */

@@ -4,6 +4,7 @@
 
 import type { takes } from '../arguments.ts';
 import type { FleetDeps } from '../support/fleet.ts';
+import type { LastErrors } from './last-errors.ts';
 import type { Names } from './names.ts';
 import type { Notifier } from './notifier.ts';
 import type { ResultLeases } from './result-leases.ts';
@@ -18,6 +19,7 @@ export interface HostDeps extends FleetDeps {
   readonly definition: Definition;
   readonly results: ResultLeases;
   readonly notifier: Notifier;
+  readonly errors: LastErrors;
   readonly suspects: Suspects;
   /** Makes an id that no program has made before. */
   readonly newId: () => string;

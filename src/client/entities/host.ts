@@ -27,6 +27,7 @@ import {
   windowMillisMax,
 } from './protocol.ts';
 import { ShardHost } from './shard-host.ts';
+import { answerOperator } from './view/operator-desk.ts';
 
 const firstKey = { limit: 1, keysOnly: true };
 const decoder = new TextDecoder();
@@ -67,6 +68,9 @@ export class Host {
       return { ...(first as Outcome), more, host: this.#id, now };
     });
   }
+
+  /** Handles a message of the operator's topic. */
+  readonly operate = (data: unknown) => answerOperator(data, this.#shards, this.#deps);
 
   /** The handler of the set's shards. It ends when the shard is to move and nothing runs. */
   readonly own: ShardHandler = async (number, lock, stopping) => {

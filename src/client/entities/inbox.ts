@@ -6,7 +6,6 @@
  * other senders have other rows, and go on.
  */
 
-import { invalidInput } from '../../base/errors.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { Activation } from './activation.ts';
@@ -15,7 +14,7 @@ import type { Due } from './names.ts';
 import { amend, type Done, transact } from './outermost.ts';
 import { notHere } from './protocol.ts';
 import type { Row } from './sends.ts';
-import { type Inheritance, noResult, postpone, timedTask } from './timed-tasks.ts';
+import { type Handled, type Inheritance, noResult, postpone, timedTask } from './timed-tasks.ts';
 
 /** The longest pause before a row is read again, milliseconds. The wall clock may jump. */
 const pauseMillisMax = 60_000;
@@ -27,24 +26,31 @@ interface Send extends Row {
   readonly isSuspect: boolean;
 }
 
-/** Runs the first sends with the prefix of this item.
- * @returns the pause before the next ones, milliseconds; null: there are no more */
+/** Which of an item's sends are to run. */
+export interface Delivery {
+  readonly limit: number;
+  /** Whether a send that has failed runs before its pause is over. */
+  readonly isEarly: boolean;
+}
+
+/** Runs the first sends with the prefix of this item. The caller must keep the entity. */
 export async function deliver(
   entity: Activation,
   due: Due,
-  limit: number,
+  { limit, isEarly }: Delivery,
   inheritance: Inheritance,
-): Promise<number | null> {
+): Promise<Handled> {
   const { deps, shard } = entity;
   const { token, signal } = shard.lock;
-  using _ = entity.keep();
   const rows = await deps.keys.range({ prefix: due.key }, { limit, signal });
   const runs: (readonly [Send, Done])[] = [];
   let hasFailed = false;
   for (const { key, value, createRevision } of rows.keys) {
     const row = decodeValue(value) as Row;
-    const leftMillis = (row.retryAt ?? 0) - deps.core.clock.wallMillis();
-    if (leftMillis > 0 && runs.length === 0) return Math.min(leftMillis, pauseMillisMax);
+    const leftMillis = isEarly ? 0 : (row.retryAt ?? 0) - deps.core.clock.wallMillis();
+    if (leftMillis > 0 && runs.length === 0) {
+      return { ran: 0, stopped: null, pauseMillis: Math.min(leftMillis, pauseMillisMax) };
+    }
     if (leftMillis > 0 || hasFailed) break;
     const isSuspect = inheritance.isSuspect(row, createRevision < token);
     const send = { ...row, key: decoder.decode(key), isSuspect };
@@ -58,30 +64,40 @@ export async function deliver(
   const outcomes = await Promise.all(runs.map(([, { confirmed }]) => confirmed));
   const first = outcomes.findIndex((outcome) => !('result' in outcome));
   const [outcome, failed] = [outcomes[first], runs[first]];
-  if (outcome === undefined || failed === undefined)
-    return rows.more || runs.length < rows.keys.length ? 0 : null;
-  if (!('failed' in outcome)) return retryMillis;
+  if (outcome === undefined || failed === undefined) {
+    const hasMore = rows.more || runs.length < rows.keys.length;
+    return { ran: runs.length, stopped: null, pauseMillis: hasMore ? 0 : null };
+  }
+  if (!('failed' in outcome)) return { ran: first, stopped: outcome, pauseMillis: retryMillis };
   const [{ key, method, argument, ...before }, done] = failed;
   const { counts, at, changes } = postpone(entity, before, done, outcome.failed);
   const later: Row = { method, argument, ...counts, retryAt: at };
   await amend(entity, () => [{ key, value: encodeValue(later, 'the send') }, ...changes]);
-  return 0;
+  return { ran: first, stopped: outcome, pauseMillis: 0 };
 }
 
 function run(entity: Activation, send: Send, mayBegin: () => boolean): Promise<Done> {
   const { key, method: name, argument, isSuspect } = send;
   entity.wasCalled = true;
+  const title = `the sent method "${oneLine(name, 64)}"`;
+  const method = entity.deps.definition.methods.get(name);
   return transact(entity, {
     ...timedTask,
-    title: `the sent method "${oneLine(name, 64)}"`,
+    kind: 'send',
+    method: name,
+    title,
     name: key,
     isSuspect,
     mayBeRepeat: false,
-    check: () => (mayBegin() ? null : notHere),
+    check() {
+      if (!mayBegin()) return notHere;
+      if (method !== undefined) return null;
+      const advice = 'deploy the method, or delete these sends with "quorate entities drop"';
+      const message = `${title} of ${entity.subject} failed: its owner has no such method`;
+      return { failed: { code: 'HANDLER_FAILED', message: `${message}; ${advice}` } };
+    },
     async invoke(state, context) {
-      const method = entity.deps.definition.methods.get(name);
-      if (method === undefined) throw invalidInput('its owner has no such method');
-      await method(state, decodeValue(argument) as never, context);
+      await method?.(state, decodeValue(argument) as never, context);
       return noResult;
     },
     finish: () => ({ changes: [{ key, value: null }] }),

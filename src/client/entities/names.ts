@@ -2,7 +2,8 @@
  * The keys of a set of entities. Each begins with `entities/NAME//`:
  *
  *     data/ID/KEY                        a value of the storage; without KEY: the alarm
- *     alarm/SHARD/TIME/ID                the index by which a shard's owner finds due alarms
+ *     alarm/SHARD/TIME/ID                the index by which a shard's owner finds due alarms; its
+ *                                        value is empty, unless the alarm has failed
  *     inbox/SHARD/TIME/ID/SENDER/ORDER   a send that has not run yet; TIME 0: it has no delay
  *     result/ID/CALL                     a remembered result, under a lease
  *     results/KIND/LEASE                 the bytes of the results under that lease
@@ -15,6 +16,9 @@
 /** The number of shards of every set. It is fixed, because the indexes depend on it. Up to 25
  * programs get shares that differ by a tenth at most. */
 export const shardCount = 256;
+
+/** What the keys of all sets begin with, and the names of their shards. */
+export const entitiesPrefix = 'entities/';
 
 /** An alarm, or all sends of one sender that are due at one time. */
 export interface Due {
@@ -42,20 +46,23 @@ export type Names = ReturnType<typeof namesOf>;
 
 /** Builds the names that the set with this name uses. */
 export function namesOf(name: string) {
-  const prefix = `entities/${name}//`;
+  const prefix = `${entitiesPrefix}${name}//`;
   const alarms = timeIndex(`${prefix}alarm/`, (key, rest) => ({ id: rest, key, next: `${key}\0` }));
   const inbox = timeIndex(`${prefix}inbox/`, (key, rest) => {
     const sends = key.slice(0, key.lastIndexOf('/') + 1);
-    const id = decodeURIComponent(rest.slice(0, rest.indexOf('/')));
+    const id = idOf(rest.slice(0, rest.indexOf('/'))) ?? '';
     return { id, key: sends, next: endOfPrefix(sends) };
   });
   return {
     name,
-    shards: `entities/${name}`,
+    shards: entitiesPrefix + name,
     topic: prefix,
+    /** It does not begin as `topic` does, so no permission for the prefix of calls includes it. */
+    operatorTopic: `operate/${prefix}`,
     alarms,
     inbox,
     subject: (id: string) => `"${id}" of "${name}"`,
+    allData: `${prefix}data/`,
     data: (id: string) => `${prefix}data/${encodeURIComponent(id)}/`,
     result: (id: string, call: string) => `${prefix}result/${encodeURIComponent(id)}/${call}`,
     results: (kind: string) => `${prefix}results/${kind}/`,
@@ -64,9 +71,18 @@ export function namesOf(name: string) {
   };
 }
 
-/** The first key behind all keys with a prefix that ends in a slash. "0" follows "/". */
+/** The id that a part of a key stands for; null: the library has not written that key. */
+export function idOf(part: string): string | null {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return null;
+  }
+}
+
+/** The first key behind all keys with a prefix that ends in a printable character of ASCII. */
 export function endOfPrefix(prefix: string): string {
-  return `${prefix.slice(0, -1)}0`;
+  return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
 
 /** Writes a whole number so that texts sort as their numbers do. */

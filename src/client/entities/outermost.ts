@@ -121,7 +121,9 @@ async function commit(entity: Activation, task: OutermostTask, ended: Ended): Pr
     await run.scene.gate.add(entryOf(task, ended));
     return outcome;
   } catch (error) {
-    return outcomeOfCommit(error, entity, run);
+    const refused = outcomeOfCommit(error, entity, run);
+    if ('failed' in refused) entity.deps.errors.failed(entity.id, task, refused.failed);
+    return refused;
   } finally {
     entity.shard.onAlarm(run.draft.alarmAt);
   }

@@ -10,6 +10,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { hash } from 'node:crypto';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
 import type { EntityContext } from '../types/entity-shapes.ts';
+import type { EntityRun } from '../types/entity-view-shapes.ts';
 import { Branch } from './branch.ts';
 import type { Change } from './changes.ts';
 import type { HostDeps } from './host-deps.ts';
@@ -22,6 +23,9 @@ export const currentRun = new AsyncLocalStorage<Run>();
 
 /** A call, an alarm or a send. It may need several runs. */
 export interface Task {
+  readonly kind: EntityRun['kind'];
+  /** Null for the alarm. */
+  readonly method: string | null;
   /** Names it in errors, as in `the method "add"`. */
   readonly title: string;
   /** Names it among the tasks of its entity, in all of its runs. */
@@ -67,13 +71,15 @@ export class Run {
   readonly scene: Scene;
   readonly transaction: Transaction;
   readonly draft: Draft;
-  /** When the run began, monotonic milliseconds. */
-  readonly beganAt: number;
   /** What the method has passed to `send` and `also`. */
   readonly effects: Change[] = [];
   state: 'running' | 'returned' | 'failed' = 'running';
   /** Null: the method has made no call of its transaction. */
   branch: Branch | null = null;
+  /** Whether its end is decided, so that `abort` could no longer keep it from being stored. */
+  hasEnded = false;
+  /** When the run began, monotonic milliseconds. */
+  readonly #beganAt: number;
   readonly #aborted = Promise.withResolvers<RunEnd>();
   #signals: { readonly own: AbortController; readonly any: AbortSignal } | undefined;
   #abortion: { readonly aborted: unknown } | null = null;
@@ -86,12 +92,16 @@ export class Run {
     this.scene = scene;
     this.transaction = transaction;
     this.draft = new Draft(scene.storage);
-    this.beganAt = scene.deps.core.clock.monotonicMillis();
+    this.#beganAt = scene.deps.core.clock.monotonicMillis();
   }
 
   get subject(): string {
     const { names, id } = this.scene.storage.place;
     return `${this.task.title} of ${names.subject(id)}`;
+  }
+
+  get ageMillis(): number {
+    return Math.round(this.scene.deps.core.clock.monotonicMillis() - this.#beganAt);
   }
 
   get callId(): string {
@@ -137,6 +147,7 @@ export class Run {
     const end = await Promise.race([this.#invoke(code), this.#aborted.promise]);
     if (this.branch !== null) await this.branch.settled();
     timer.cancel();
+    this.hasEnded = true;
     return this.#abortion ?? end;
   }
 

@@ -43,6 +43,11 @@ const receiverKey = Symbol('receiver');
 
 let sendsTotal = 0;
 
+/** Whether the send with this key has failed. Only a failure writes a row again. */
+export function hasFailed({ version }: { readonly version: number }): boolean {
+  return version > 1;
+}
+
 /** An object whose methods all lead to one function. */
 export function methodsOf(
   call: (method: string, argument: unknown, options?: never) => unknown,

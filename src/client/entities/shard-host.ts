@@ -10,17 +10,17 @@ import { ring } from './alarms.ts';
 import { type Answer, CallerQueue } from './caller-queue.ts';
 import { holds } from './hold.ts';
 import type { HostDeps } from './host-deps.ts';
-import { deliver } from './inbox.ts';
-import type { TimeIndex } from './names.ts';
+import { type Delivery, deliver } from './inbox.ts';
+import type { Due, TimeIndex } from './names.ts';
 import type { OwnedShard } from './owned-shard.ts';
 import { moving, type Notice, type Request } from './protocol.ts';
-import { Inheritance } from './timed-tasks.ts';
+import { type Handled, Inheritance } from './timed-tasks.ts';
 
 /** Most callers that may wait for one entity. */
 const callersMax = 1000;
 
 /** An entity in memory, with the queue of each of its callers. */
-interface Resident {
+export interface Resident {
   readonly entity: Activation;
   readonly callers: Map<string, CallerQueue>;
 }
@@ -33,18 +33,18 @@ export class ShardHost {
   readonly inbox: Agenda;
   readonly #deps: HostDeps;
   readonly #ended = new AbortController();
+  /** When the ownership began, on the wall clock. */
+  readonly #ownedAt: number;
+  readonly #inheritedAlarms = new Inheritance();
+  readonly #inheritedSends = new Inheritance();
 
   constructor(shard: OwnedShard, mayHaveSends: boolean, deps: HostDeps) {
     this.shard = shard;
     this.#deps = deps;
-    const ownedAt = deps.core.clock.wallMillis();
-    const [alarms, sends] = [new Inheritance(), new Inheritance()];
-    this.alarms = this.#agenda(deps.names.alarms, false, (due) => {
-      const { entity } = this.#resident(due.id);
-      return ring(entity, due, (alarm) => alarms.isSuspect(alarm, due.at < ownedAt));
-    });
-    this.inbox = this.#agenda(deps.names.inbox, !mayHaveSends, (due, share) =>
-      deliver(this.#resident(due.id).entity, due, share, sends),
+    this.#ownedAt = deps.core.clock.wallMillis();
+    this.alarms = this.#agenda(deps.names.alarms, false, (entity, due) => this.ring(entity, due));
+    this.inbox = this.#agenda(deps.names.inbox, !mayHaveSends, (entity, due, limit) =>
+      this.deliver(entity, due, { limit, isEarly: false }),
     );
     shard.onAlarm = (at) => this.alarms.expect(at);
   }
@@ -72,7 +72,7 @@ export class ShardHost {
 
   /** Puts a caller's calls in line. */
   call(request: Request, user: string | null, answer: Answer): void {
-    const { entity, callers } = this.#resident(request.id);
+    const { entity, callers } = this.resident(request.id);
     const { caller, transaction } = request;
     entity.wasCalled = true;
     let queue = callers.get(caller);
@@ -108,15 +108,36 @@ export class ShardHost {
     return isHolder && notice.state === 'running' ? [...waiting] : [];
   }
 
-  #agenda(index: TimeIndex, isEmpty: boolean, handle: Handle): Agenda {
+  /** Runs an alarm. The caller must have the entity's `timers`. */
+  ring(entity: Activation, due: Due): Promise<Handled> {
+    const isInherited = due.at < this.#ownedAt;
+    return ring(entity, due, (alarm) => this.#inheritedAlarms.isSuspect(alarm, isInherited));
+  }
+
+  /** Runs sends. The caller must have the entity's `timers`. */
+  deliver(entity: Activation, due: Due, delivery: Delivery): Promise<Handled> {
+    return deliver(entity, due, delivery, this.#inheritedSends);
+  }
+
+  #agenda(
+    index: TimeIndex,
+    isEmpty: boolean,
+    handle: (entity: Activation, due: Due, share: number) => Promise<Handled>,
+  ): Agenda {
     const { shard } = this;
-    const whileOpen: Handle = async (due, share) =>
-      shard.isOpen ? handle(due, share) : retryMillis;
+    const whileOpen: Handle = async (due, share) => {
+      if (!shard.isOpen) return retryMillis;
+      const { entity } = this.resident(due.id);
+      using _kept = entity.keep();
+      using _timers = await entity.timers.share();
+      return (await handle(entity, due, share)).pauseMillis;
+    };
     const options = { index, shard: shard.number, signal: this.#ended.signal, isEmpty };
     return new Agenda({ ...options, handle: whileOpen }, this.#deps);
   }
 
-  #resident(id: string): Resident {
+  /** Brings an entity into memory. It leaves when it was kept, and is no longer. */
+  resident(id: string): Resident {
     return this.residents.getOrInsertComputed(id, () => {
       const entity: Activation = new Activation(id, this.shard, this.#deps, () => {
         if (this.residents.get(id)?.entity === entity) this.residents.delete(id);

@@ -10,6 +10,7 @@ import { QuorateError } from '../../base/errors.ts';
 import type { KeyCalls } from '../calls/key-calls.ts';
 import { copied } from '../support/bytes.ts';
 import { decodeValue } from '../support/structured.ts';
+import type { EntityFailure } from '../types/entity-view-shapes.ts';
 import type { Change } from './changes.ts';
 import type { Names } from './names.ts';
 import { encoded } from './protocol.ts';
@@ -24,13 +25,18 @@ const bytesMax = 32 * 1024 * 1024;
 const alarmKey = '';
 
 const decoder = new TextDecoder();
+
+/** The values in the index of alarms. They find failing alarms without a read of each entity. */
 const nothing = new Uint8Array();
+const failing = Uint8Array.of(1);
 
 /** How often an alarm or a send has failed in a row. */
 export interface Failures {
   readonly failures: number;
   /** How many of the failures were crashes of hosts. @default 0 */
   readonly crashes?: number;
+  /** The last failure. A host of 0.3.0 stores none. */
+  readonly error?: EntityFailure;
 }
 
 /** An alarm. `id` stays the same when it is postponed after a failure. */
@@ -155,11 +161,13 @@ export class Draft {
 
   #changesOfIndex(former: Alarm | undefined): Change[] {
     const { place, alarm } = this.#storage;
-    if (former?.at === alarm?.at) return [];
+    if (former?.at === alarm?.at && former?.failures === alarm?.failures) return [];
     const keyOf = ({ at }: Alarm) => place.names.alarms.key(place.shard, at, place.id);
     return [
       ...(former === undefined ? [] : [{ key: keyOf(former), value: null }]),
-      ...(alarm === undefined ? [] : [{ key: keyOf(alarm), value: nothing }]),
+      ...(alarm === undefined
+        ? []
+        : [{ key: keyOf(alarm), value: alarm.failures > 0 ? failing : nothing }]),
     ];
   }
 

@@ -5,11 +5,12 @@
 
 import { Backoff } from '../../base/backoff.ts';
 import type { Failure } from '../fleet/handlers.ts';
-import { failureError } from '../fleet/sends.ts';
 import type { Activation } from './activation.ts';
 import { failurePauses } from './agenda.ts';
 import type { Change } from './changes.ts';
+import { recordOf, reportOf } from './last-errors.ts';
 import type { Done } from './outermost.ts';
+import type { Outcome } from './protocol.ts';
 import { timedKeepMillis } from './remembered.ts';
 import type { Failures } from './storage.ts';
 
@@ -32,6 +33,16 @@ export const timedTask = {
 /** The result of a task that has no caller. */
 export const noResult = new Uint8Array();
 
+/** What has become of an alarm, or of some sends of one sender. */
+export interface Handled {
+  /** How many tasks were stored. */
+  readonly ran: number;
+  /** The outcome of the first task that was not; null: there was none. */
+  readonly stopped: Outcome | null;
+  /** The pause before the item is handled again, milliseconds; null: it is done. */
+  readonly pauseMillis: number | null;
+}
+
 /** Chooses the suspects among the alarms, or among the sends, of one ownership. */
 export class Inheritance {
   #left = suspectsMax;
@@ -53,13 +64,13 @@ export function postpone(
   failure: Failure,
 ): { readonly counts: Failures; readonly at: number; readonly changes: Change[] } {
   const { core, warn } = entity.deps;
-  const error = failureError(failure);
-  warn(thrown === undefined ? error : Object.assign(error, { cause: thrown }));
+  warn(reportOf(failure, thrown));
   const isHeldBack = mark !== undefined;
   const failures = before.failures + 1;
   const crashes = isHeldBack ? (before.crashes ?? 0) + 1 : 0;
   const pauseMillis = isHeldBack ? crashPauses.after(crashes) : failurePauses.after(failures);
   const at = Math.ceil(core.clock.wallMillis() + pauseMillis);
   const changes = isHeldBack ? [{ key: mark, value: null }] : [];
-  return { counts: { failures, crashes }, at, changes };
+  const error = recordOf(failure, thrown, core.clock);
+  return { counts: { failures, crashes, error }, at, changes };
 }

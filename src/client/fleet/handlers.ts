@@ -9,17 +9,25 @@
 import { type ErrorCode, QuorateError } from '../../base/errors.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import type { ProgramMessage } from '../../proto/generated/quorate/v1/quorate.ts';
-import { decodeValue } from '../support/structured.ts';
+import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { MessageHandler } from '../types/fleet-shapes.ts';
 
 /** The longest text of a handler's error that is sent to its caller, characters. */
 const errorLengthMax = 4096;
 
+/** The most other properties of that error, and the most bytes of them all. */
+const propertiesMax = 64;
+const propertyBytesMax = 4096;
+
+/** A reply nests those properties less deeply than this, which counts towards the limit of depth. */
+const levelsAbove = 8;
+
 /** Messages of this depth share their room with deeper ones. Each depth may exceed the limit of
  * memory by one message. */
 const depthMax = 7;
 
-/** Why a handler gave no result. For HANDLER_FAILED, `cause` has what it threw. */
+/** Why a handler gave no result. For HANDLER_FAILED, `cause` has what it threw, with the own
+ * properties of that error. */
 export interface Failure {
   readonly code: ErrorCode;
   readonly message: string;
@@ -204,8 +212,31 @@ function causeOf(error: unknown): NonNullable<Failure['cause']> {
   const text = (value: unknown): string => String(value).slice(0, errorLengthMax).toWellFormed();
   try {
     const { name = 'Error', message = error, code } = Object(error);
-    return { name: text(name), message: text(message), ...(code != null && { code: text(code) }) };
+    const named = { name: text(name), message: text(message) };
+    return { ...propertiesOf(error), ...named, ...(code != null && { code: text(code) }) };
   } catch {
     return { name: 'Error', message: 'it threw a value that has no text' };
   }
+}
+
+/** Copies of the own properties of an error. One that cannot be sent, or is too large, is left out,
+ * because the caller must learn of the error all the same. */
+function propertiesOf(error: unknown): object {
+  const copies = {};
+  if (typeof error !== 'object' || error === null || Array.isArray(error)) return copies;
+  let bytesLeft = propertyBytesMax;
+  for (const key of Object.keys(error).slice(0, propertiesMax)) {
+    if (['name', 'message', 'code', 'stack'].includes(key)) continue;
+    try {
+      let nested: unknown = { [key]: Reflect.get(error, key) };
+      for (let level = 0; level < levelsAbove; level++) nested = [nested];
+      const bytes = encodeValue(nested, key);
+      if (bytes.length > bytesLeft) continue;
+      bytesLeft -= bytes.length;
+      Object.assign(copies, (decodeValue(bytes) as unknown[]).flat(levelsAbove)[0]);
+    } catch {
+      // The property holds a function, a cycle or the like, or its getter throws.
+    }
+  }
+  return copies;
 }

@@ -75,7 +75,7 @@ export class ShardSet implements Shards {
   }
 
   shardOf(key: Data): number {
-    return hash('sha256', shardsTakes.key(key), 'buffer').readUInt32BE() % this.count;
+    return shardOfKey(shardsTakes.key(key), this.count);
   }
 
   ownerOf(key: Data): ShardOwner | null {
@@ -219,6 +219,11 @@ export class ShardSet implements Shards {
       await until(signal, (done) => this.#deps.core.clock.after(reachMillis, done));
     }
   }
+}
+
+/** The shard of a key in a set with this many shards. */
+export function shardOfKey(key: Data, count: number): number {
+  return hash('sha256', key, 'buffer').readUInt32BE() % count;
 }
 
 function cutOff(): QuorateError {

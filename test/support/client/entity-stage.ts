@@ -132,7 +132,7 @@ export class Program {
     const { clock, programs } = this.#stage;
     const { promise, resolve, reject } = Promise.withResolvers();
     const copy = (value: unknown) => decodeValue(encodeValue(value, 'data'));
-    const fail = (code: 'TIMEOUT' | 'DISCONNECTED' | 'NOT_FOUND') => () =>
+    const fail = (code: 'TIMEOUT' | 'DISCONNECTED') => () =>
       reject(new QuorateError(code, `${code} in the test's network`));
     const sent = copy(data) as Request;
     const { thereMillis = 1, backMillis = 1, isDisconnected } = this.#stage.way(sent, this.name);
@@ -141,7 +141,10 @@ export class Program {
     const receiver = programs.get(to);
     after(this.isAlive ? thereMillis : Number.NaN, receiver, async () => {
       const handler = receiver?.handlers.get(topic);
-      if (handler === undefined) return after(backMillis, this, fail('NOT_FOUND'));
+      if (handler === undefined) {
+        const error = new QuorateError('NOT_FOUND', `${to} has no handler of "${topic}"`);
+        return after(backMillis, this, () => reject(error));
+      }
       const reply = copy(await handler(sent, this.name, this.user));
       return receiver?.run(() => after(backMillis, this, () => resolve(reply)));
     });

@@ -10,6 +10,7 @@ import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { leadershipTakes, takes } from '../../../src/client/arguments.ts';
 import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.ts';
+import { EntityCalls } from '../../../src/client/calls/entity-calls.ts';
 import { FleetCalls } from '../../../src/client/calls/fleet-calls.ts';
 import { GroupCalls } from '../../../src/client/calls/group-calls.ts';
 import { KeyCalls } from '../../../src/client/calls/key-calls.ts';
@@ -73,6 +74,7 @@ test('every method of a client is described, its arguments in their order', () =
     GroupCalls,
     DeadLetterCalls,
     FleetCalls,
+    EntityCalls,
     OperatorCalls,
   ];
   for (const [name, call] of [...calls, ['proclaim', leadershipTakes.proclaim] as const]) {

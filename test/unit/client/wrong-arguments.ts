@@ -36,6 +36,9 @@ const right: Readonly<Record<string, unknown>> = {
   amount: 1,
   group: 'g',
   stream: 'log',
+  set: 's',
+  id: 'i',
+  method: 'm',
   handler: () => {},
   options: undefined,
 };
