@@ -28,8 +28,6 @@ export interface Ended {
   readonly outcome: Outcome;
   /** What the program has thrown. */
   readonly thrown?: unknown;
-  /** Set if the task was held back, because it has crashed hosts: the key of its mark. */
-  readonly mark?: string;
 }
 
 /** One entity in memory. */
@@ -107,12 +105,12 @@ export class Activation {
   ): Promise<Ended> {
     const run = new Run(task, transaction, this.#scene as Scene);
     const { suspects, names, errors } = this.deps;
-    const mark = task.isSuspect ? names.running(this.id, run.callId) : null;
+    const mark = task.isSuspect ? names.running(this.id, run.callId, task.round) : null;
     using marked = mark ? await suspects.mark(mark, this.shard.store, transaction.isSuspect) : null;
     if (mark && marked === null) {
       const failed = heldBack(run);
       errors.failed(this.id, task, failed);
-      return { run, outcome: { failed }, mark };
+      return { run, outcome: { failed, isHeldBack: true } };
     }
     if (this.shard.lock.signal.aborted) return { run, outcome: notHere };
     prepare?.(run);
@@ -215,7 +213,8 @@ export class Activation {
     if (this.shard.lock.signal.aborted || branch?.isCut) return notHere;
     if ('aborted' in end) return { failed: failureOf(run.subject, end.aborted) };
     if (branch?.repeat) return { repeat: branch.repeat };
-    return 'thrown' in end ? { failed: failureOf(run.subject, end.thrown) } : end;
+    if (!('thrown' in end)) return end;
+    return { failed: failureOf(run.subject, end.thrown), isHeldBack: branch?.isHeldBack === true };
   }
 
   #free(state: never): void {

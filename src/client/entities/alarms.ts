@@ -5,7 +5,6 @@
 
 import type { Activation } from './activation.ts';
 import { retryMillis } from './agenda.ts';
-import type { Change } from './changes.ts';
 import { noAlarm } from './context.ts';
 import type { Due } from './names.ts';
 import { amend, transact } from './outermost.ts';
@@ -31,6 +30,9 @@ export async function ring(
     get name() {
       return alarm?.id ?? '';
     },
+    get round() {
+      return alarm?.failures ?? 0;
+    },
     get isSuspect() {
       wasSuspect ??= alarm !== undefined && isSuspect(alarm);
       return wasSuspect;
@@ -53,9 +55,9 @@ export async function ring(
   if ('result' in outcome) return { ran: alarm ? 1 : 0, stopped: null, pauseMillis: null };
   const unfinished = { ran: 0, stopped: outcome, pauseMillis: retryMillis };
   if (!('failed' in outcome)) return unfinished;
-  const { counts, at, changes } = postpone(entity, alarm ?? { failures: 0 }, done, outcome.failed);
+  const { counts, at } = postpone(entity, alarm ?? { failures: 0 }, outcome, done.thrown);
   if (alarm === undefined) return unfinished;
-  await move(entity, { id: alarm.id, at, ...counts }, changes);
+  await move(entity, { id: alarm.id, at, ...counts });
   return { ...unfinished, pauseMillis: null };
 }
 
@@ -65,12 +67,12 @@ function removeFromIndex(entity: Activation, { at, key }: Due): Promise<void> {
 }
 
 /** Moves an alarm, unless a call has replaced it meanwhile. */
-async function move(entity: Activation, moved: Alarm, changes: readonly Change[]): Promise<void> {
+async function move(entity: Activation, moved: Alarm): Promise<void> {
   try {
     await amend(entity, ({ storage }) => {
       const draft = new Draft(storage);
       if (storage.alarm?.id === moved.id) draft.setAlarm(moved);
-      return [...draft.changes(), ...changes];
+      return draft.changes();
     });
   } finally {
     entity.shard.onAlarm(moved.at);

@@ -215,6 +215,7 @@ export class Attempts {
       waiting: maker?.branch ? maker.run.waiting : [],
     });
     if (maker?.branch) request.chain = maker.run.chain;
+    if (maker !== undefined) request.round = maker.run.task.round;
     if (maker?.isNested && maker.branch) {
       request.transaction = { ...maker.branch.transaction, isSuspect: maker.run.task.isSuspect };
       if (once === maker.name.once) request.formerOnce = maker.name.formerOnce;

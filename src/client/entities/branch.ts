@@ -25,6 +25,8 @@ export class Branch {
   repeat: Repeat | null = null;
   /** Whether a call has failed only because the program stops. The next owner repeats the run. */
   isCut = false;
+  /** Whether a call has failed because it, or one of its own calls, has crashed hosts. */
+  isHeldBack = false;
   readonly #transaction: Transaction;
   readonly #deps: HostDeps;
   readonly #known: Record<string, string>;
@@ -97,6 +99,7 @@ export class Branch {
   take(outcome: Outcome): void {
     this.add(outcome.parts ?? []);
     if ('repeat' in outcome) this.runAgain(outcome.repeat);
+    if ('failed' in outcome && outcome.isHeldBack) this.isHeldBack = true;
   }
 
   add(parts: readonly Part[]): void {

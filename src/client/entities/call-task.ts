@@ -48,6 +48,7 @@ export class CallTask implements OutermostTask, NestedTask {
   readonly call: string;
   readonly keepMillis: number;
   readonly isSuspect: boolean;
+  readonly round: number;
   readonly chain: readonly string[];
   readonly #caller: Caller;
   readonly #record: NamedRecord | null;
@@ -62,6 +63,7 @@ export class CallTask implements OutermostTask, NestedTask {
     this.call = `${request.caller} ${call.call}`;
     this.keepMillis = call.keepMillis;
     this.isSuspect = call.isSuspect === true || request.transaction?.isSuspect === true;
+    this.round = request.round ?? 0;
     this.user = user;
     this.chain = request.chain ?? [];
     this.#caller = caller;

@@ -70,9 +70,9 @@ export async function deliver(
   }
   if (!('failed' in outcome)) return { ran: first, stopped: outcome, pauseMillis: retryMillis };
   const [{ key, method, argument, ...before }, done] = failed;
-  const { counts, at, changes } = postpone(entity, before, done, outcome.failed);
+  const { counts, at } = postpone(entity, before, outcome, done.thrown);
   const later: Row = { method, argument, ...counts, retryAt: at };
-  await amend(entity, () => [{ key, value: encodeValue(later, 'the send') }, ...changes]);
+  await amend(entity, () => [{ key, value: encodeValue(later, 'the send') }]);
   return { ran: first, stopped: outcome, pauseMillis: 0 };
 }
 
@@ -88,6 +88,7 @@ function run(entity: Activation, send: Send, mayBegin: () => boolean): Promise<D
     title,
     name: key,
     isSuspect,
+    round: send.failures,
     mayBeRepeat: false,
     check() {
       if (!mayBegin()) return notHere;

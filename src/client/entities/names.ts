@@ -8,7 +8,7 @@
  *     result/ID/CALL                     a remembered result, under a lease
  *     results/KIND/LEASE                 the bytes of the results under that lease
  *     guard/SHARD                        written when a held entity gives up its transaction
- *     running/ID/CALL                    marks a run that may have crashed its last host
+ *     running/ID/CALL/ROUND              marks a run that may have crashed its last host
  *
  * Programs of different releases share these keys, so the layout must not change.
  */
@@ -67,7 +67,8 @@ export function namesOf(name: string) {
     result: (id: string, call: string) => `${prefix}result/${encodeURIComponent(id)}/${call}`,
     results: (kind: string) => `${prefix}results/${kind}/`,
     guard: (shard: number) => `${prefix}guard/${shard}`,
-    running: (id: string, call: string) => `${prefix}running/${encodeURIComponent(id)}/${call}`,
+    running: (id: string, call: string, round: number) =>
+      `${prefix}running/${encodeURIComponent(id)}/${call}/${round}`,
   };
 }
 

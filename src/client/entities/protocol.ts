@@ -84,6 +84,8 @@ export const request = v.object({
   waiting: v.array(v.string()),
   /** The ids of the transactions and runs that have led to this call, the outermost first. */
   chain: v.optional(v.array(v.string())),
+  /** The `round` of the task that has made this call. */
+  round: v.optional(v.number()),
   /** The method, if a host of 0.3.0 must not run it. `method` is then empty. */
   hiddenMethod: v.optional(v.string()),
   /** The `once` that a host of 0.3.0 would have given this nested call, if that differs. */
@@ -145,10 +147,11 @@ export interface Part {
 export type Repeat = 'alike' | 'serially';
 
 /** The end of an attempt. With `again`, the caller repeats it; the code TIMEOUT then means that it
- * may have been stored. With `repeat`, the transaction of the calling method must run again. */
+ * may have been stored. With `repeat`, the transaction of the calling method must run again.
+ * `isHeldBack` says that the failure comes from a suspect that has crashed hosts. */
 export type Outcome = (
   | { readonly result: Uint8Array }
-  | { readonly failed: Failure }
+  | { readonly failed: Failure; readonly isHeldBack?: boolean }
   | { readonly again: Failure }
   | { readonly repeat: Repeat }
 ) & { readonly parts?: readonly Part[] };

@@ -37,6 +37,8 @@ export interface Task {
   readonly keepMillis: number;
   /** Whether a former owner may have begun the task. */
   readonly isSuspect: boolean;
+  /** How often the alarm or the send that has led to this task has failed; 0: there is none. */
+  readonly round: number;
   /** As in a request; empty if no method has made this call. */
   readonly chain: readonly string[];
   /** Runs the program's function. @returns the encoded result */

@@ -5,6 +5,9 @@
  * while its method runs. An owner that finds such a mark does not run the task, which has then
  * lost two owners. Other tasks cost no write for this.
  *
+ * A mark belongs to one round of an alarm or a send. So the next round, which may follow a deploy,
+ * finds none: neither its own, nor that of a call which it makes.
+ *
  * Invariant: a host's suspects begin one at a time. Otherwise a crash would leave the marks of all
  * tasks that were merely beside the bad one when the first host crashed.
  */

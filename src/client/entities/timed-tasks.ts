@@ -4,12 +4,9 @@
  */
 
 import { Backoff } from '../../base/backoff.ts';
-import type { Failure } from '../fleet/handlers.ts';
 import type { Activation } from './activation.ts';
 import { failurePauses } from './agenda.ts';
-import type { Change } from './changes.ts';
 import { recordOf, reportOf } from './last-errors.ts';
-import type { Done } from './outermost.ts';
 import type { Outcome } from './protocol.ts';
 import { timedKeepMillis } from './remembered.ts';
 import type { Failures } from './storage.ts';
@@ -55,22 +52,19 @@ export class Inheritance {
   }
 }
 
-/** Reports the failure of a task.
- * @returns its new counts, when it is to run again, and what must be stored together with those */
+/** Reports the failure of a task. @returns its new counts, and when it is to run again */
 export function postpone(
   entity: Activation,
   before: Failures,
-  { thrown, mark }: Done,
-  failure: Failure,
-): { readonly counts: Failures; readonly at: number; readonly changes: Change[] } {
+  { failed: failure, isHeldBack }: Extract<Outcome, { failed: unknown }>,
+  thrown: unknown,
+): { readonly counts: Failures; readonly at: number } {
   const { core, warn } = entity.deps;
   warn(reportOf(failure, thrown));
-  const isHeldBack = mark !== undefined;
   const failures = before.failures + 1;
   const crashes = isHeldBack ? (before.crashes ?? 0) + 1 : 0;
   const pauseMillis = isHeldBack ? crashPauses.after(crashes) : failurePauses.after(failures);
   const at = Math.ceil(core.clock.wallMillis() + pauseMillis);
-  const changes = isHeldBack ? [{ key: mark, value: null }] : [];
   const error = recordOf(failure, thrown, core.clock);
-  return { counts: { failures, crashes, error }, at, changes };
+  return { counts: { failures, crashes, error }, at };
 }

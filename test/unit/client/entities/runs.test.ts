@@ -80,6 +80,47 @@ for (const kind of ['call', 'nested', 'alarm', 'send']) {
   });
 }
 
+for (const place of ['its own host', 'another set']) {
+  test(`an alarm whose call has crashed ${place} waits an hour, or rings after a deploy`, async () => {
+    let [tries, isFixed] = [0, false];
+    const crash = async () => {
+      await sleep(10);
+      if (isFixed) return;
+      [...stage.programs.values()].findLast(({ name }) => name !== 'f')?.kill();
+      await new Promise(() => {});
+    };
+    const alarm = () => {
+      tries += 1;
+      return all.get('y').run('crash', { timeoutMillis: 60_000 });
+    };
+    const scripts: Record<string, Script> = { crash, set: (_, { setAlarm }) => setAlarm(0) };
+    const { stage, clock, host, client, all, x, sleep } = await counters(scripts, { alarm });
+    const own = place === 'its own host' ? 'counters' : 'timers';
+    if (own === 'counters') await clock.until(x.run('set'));
+    else {
+      const set = (_: unknown, __: unknown, { setAlarm }: EntityContext) => setAlarm(0);
+      const timers = client.entities(own, {
+        load: () => ({}),
+        methods: { set },
+        alarm,
+        onError() {},
+      });
+      await clock.until(timers.get('x').set(null));
+    }
+    for (const name of 'bc') {
+      await clock.elapse(500);
+      host(name);
+      await clock.elapse(6000);
+    }
+    const triesBefore = tries;
+    await clock.elapse(60_000);
+    assert.is(tries, triesBefore);
+    isFixed = true;
+    await clock.until(client.ringEntity(own, 'x'));
+    assert.is((await clock.until(client.showEntity(own, 'x'))).alarm, null);
+  });
+}
+
 test('a slow method does not delay the other entities of a shard that is to move', async () => {
   const { clock, a, host, all, x, sleep } = await counters({ slow: () => sleep(20_000) });
   const slow = x.run('slow');
