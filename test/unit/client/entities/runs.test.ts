@@ -81,7 +81,7 @@ for (const kind of ['call', 'nested', 'alarm', 'send']) {
 }
 
 for (const place of ['its own host', 'another set']) {
-  test(`an alarm whose call has crashed ${place} waits an hour, or rings after a deploy`, async () => {
+  test(`an alarm whose call has crashed ${place} waits until it is rung`, async () => {
     let [tries, isFixed] = [0, false];
     const crash = async () => {
       await sleep(10);
