@@ -16,6 +16,7 @@ import type { ShellSide } from './common/context.ts';
 import type { Ending } from './common/error-text.ts';
 import { globalParameters } from './common/global-options.ts';
 import { validatePaths } from './common/usage.ts';
+import { entities } from './entities/entity-commands.ts';
 import { etcd } from './etcd/etcd.ts';
 import { mirror } from './etcd/mirror-command.ts';
 import { exportKeys } from './keys/export.ts';
@@ -44,6 +45,7 @@ const shared: Commands = {
   ...under('Keys', { ...keyCommands, export: exportKeys, import: importKeys, zk }),
   ...under('Streams and queues', { append, ...readCommands, stream, work, group }),
   ...under('Locks, elections and leases', { lock, elect, lease }),
+  ...under('Programs', { entities }),
   ...under('Security', { secret, ...userCommands, cert }),
   ...under('Backups and data directories', { snapshot, verify, inspect }),
 };

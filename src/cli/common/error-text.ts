@@ -83,6 +83,7 @@ const specificAdvice: readonly (readonly [RegExp, string | null])[] = [
     null,
   ],
   [/to use it, add -t /, null],
+  [/^nothing was done to "/, null],
   [/the server's certificate|client certificate: |the TLS \w+ failed/, null],
   [/voters reachable: no writes until/, 'run quorate members for their addresses'],
   [/^authentication is on: log in/, 'use --user NAME, --tls-cert FILE or --secret-file FILE'],

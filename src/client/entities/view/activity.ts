@@ -4,6 +4,7 @@
  */
 
 import { oneLine } from '../../../base/text/one-line.ts';
+import { durationText } from '../../../base/text/units.ts';
 import type { EntityActivity, EntityRun } from '../../types/entity-view-shapes.ts';
 import { holds } from '../hold.ts';
 import type { Run } from '../run.ts';
@@ -47,13 +48,9 @@ export function problemOf({ entity }: Resident, oldMillis: number): string | nul
   const { run } = entity;
   const heldMillis = holds.get(entity)?.ageMillis ?? -1;
   if (run !== null && run.ageMillis >= oldMillis) {
-    return `${run.task.title} has run for ${secondsOf(run.ageMillis)}`;
+    return `${run.task.title} has run for ${durationText(run.ageMillis)}`;
   }
-  return heldMillis >= oldMillis ? `a transaction has held it for ${secondsOf(heldMillis)}` : null;
-}
-
-function secondsOf(millis: number): string {
-  return `${Math.floor(millis / 1000)} s`;
+  return heldMillis >= oldMillis ? `a transaction has held it for ${durationText(heldMillis)}` : null;
 }
 
 function shortened(method: string): string {
