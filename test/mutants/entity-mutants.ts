@@ -1,11 +1,12 @@
 /**
  * Mutants of entities: a call and its calls count together, once and in order, and no answer is
- * stale or shows what is undone. The generated worlds must find all but one of them.
+ * stale or shows what is undone. The generated worlds must find most of them.
  */
 
 import type { Mutant } from './mutant.ts';
 
 const killer = { file: 'sim/scenarios/entity-worlds.long.test.ts', test: 'money is kept' };
+const controls = 'unit/client/entities/controls.test.ts';
 const folder = 'src/client/entities';
 
 export const entityMutants: readonly Mutant[] = [
@@ -129,5 +130,37 @@ export const entityMutants: readonly Mutant[] = [
     to: "if (!('result' in done.outcome)) continue;",
     killer,
     why: 'the sends of one entity run out of order',
+  },
+  {
+    name: 'entity-reloaded-while-held',
+    file: `${folder}/view/controls.ts`,
+    from: '  lock.use(await entity.lock.take());\n',
+    to: '',
+    killer,
+    why: 'an entity forgets the steps of a transaction, which are stored all the same',
+  },
+  {
+    name: 'entity-reloaded-before-its-commit',
+    file: `${folder}/view/controls.ts`,
+    from: '  await entity.settle();\n',
+    to: '',
+    killer: { file: controls, test: 'loses no write that is on its way' },
+    why: 'the next call reads a storage that lacks a write, and overwrites that write',
+  },
+  {
+    name: 'entity-rung-beside-its-sends',
+    file: `${folder}/view/controls.ts`,
+    from: '  using _timers = await entity.timers.take();\n',
+    to: '',
+    killer,
+    why: 'a send that its host has read already runs a second time',
+  },
+  {
+    name: 'entity-deleted-after-a-refusal',
+    file: `${folder}/view/controls.ts`,
+    from: '!isLate && entity.shard.isOpen',
+    to: 'entity.shard.isOpen',
+    killer: { file: controls, test: 'deleteEntity waits for the transaction' },
+    why: 'an entity is deleted after its operator was told that nothing was done',
   },
 ];

@@ -1,6 +1,7 @@
 /**
  * A world in which three programs host and call a bank, while programs and servers are killed,
- * paused, cut off and deployed. test/support/client/bank-ledger.ts has the promises.
+ * paused, cut off and deployed. In every second world, an operator also controls the accounts.
+ * test/support/client/bank-ledger.ts has the promises.
  */
 
 import { Rng } from '../../../src/base/rng.ts';
@@ -9,6 +10,7 @@ import { audit, dueTimes } from '../../support/client/bank-audit.ts';
 import { Ledger } from '../../support/client/bank-ledger.ts';
 import { demand } from '../checkers/violation.ts';
 import { dayMillis } from '../env/sim-process.ts';
+import { BankOperator } from '../workloads/bank-operator.ts';
 import { BankProgram, type BankWorld } from '../workloads/bank-program.ts';
 import type { World } from '../world.ts';
 import type { CalmCluster } from './calm-cluster.ts';
@@ -19,6 +21,8 @@ const faultMillis = 12_000;
 export class EntityWorld implements BankWorld {
   readonly world: World;
   readonly ledger: Ledger;
+  /** Null: no operator controls the accounts of this world. */
+  readonly controls: BankOperator | null;
   isFaulty = true;
   readonly #cluster: CalmCluster;
   readonly #rng: Rng;
@@ -33,12 +37,14 @@ export class EntityWorld implements BankWorld {
     this.#rng = new Rng(seed);
     this.ledger = new Ledger(new Rng(this.#rng.uint32()));
     this.#operator = this.#newProgram();
+    this.controls = seed % 2 === 0 ? new BankOperator(this, this.#operator, seed + 1) : null;
   }
 
   /** @throws Violation */
   run(): void {
     const cluster = this.#cluster;
     for (let count = 0; count < 3; count++) this.#launch();
+    this.controls?.start();
     for (const endsAt = cluster.now + faultMillis; cluster.now < endsAt;) {
       cluster.pass(this.#rng.between(500, 3500));
       this.#strike();

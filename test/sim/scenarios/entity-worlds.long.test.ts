@@ -18,9 +18,9 @@ const { COUNT, SEED = '1', MUTANT } = process.env;
 const count = Number(COUNT ?? sample(MUTANT === undefined ? 3 : 200, 200));
 
 test('money is kept, calls and sends count once, and nobody sees what is undone', async () => {
-  const totals = { acknowledged: 0, payments: 0, failed: 0 };
+  const totals = { acknowledged: 0, payments: 0, failed: 0, cancelled: 0, rung: 0 };
   for (let seed = Number(SEED); seed < Number(SEED) + count; seed++) {
-    const { ledger } = await withSeed(seed, () =>
+    const { ledger, controls } = await withSeed(seed, () =>
       withCluster(calmSwarm(3), seed, (cluster) => {
         const world = new EntityWorld(cluster, seed);
         world.run();
@@ -30,9 +30,11 @@ test('money is kept, calls and sends count once, and nobody sees what is undone'
     for (const name of ['acknowledged', 'payments', 'failed'] as const) {
       totals[name] += ledger.totals[name];
     }
+    for (const name of ['cancelled', 'rung'] as const) totals[name] += controls?.totals[name] ?? 0;
   }
   if (COUNT !== undefined) console.log(`${count} worlds:`, totals);
   assert.ok(totals.payments > 3 * count && totals.failed > count, JSON.stringify(totals));
+  assert.ok(count < 3 || totals.cancelled + totals.rung > 0, 'the operator has met nothing');
 });
 
 test.run();
