@@ -40,8 +40,8 @@ export interface EntityContext {
    * an alarm or a send runs. For a call from another entity, it is the user of that entity's
    * host. */
   readonly user: string | null;
-  /** Aborted when this run has reached `runMillisMax`, or this program has lost the entity. The run
-   * then stores nothing. */
+  /** Aborted when this run has reached `runMillisMax`, an operator has cancelled it, or this
+   * program has lost the entity. The run then stores nothing. */
   readonly signal: AbortSignal;
 }
 
@@ -85,7 +85,8 @@ export interface EntitiesOptions<State, Methods> {
   /** The most bytes of remembered results of all these entities: once for results that are kept for
    * up to ten minutes, and once for the others. @default 268435456 */
   readonly resultBytesMax?: number | undefined;
-  /** Gets the errors that no caller gets, such as those of alarms and sends.
+  /** Gets the errors that no caller gets, such as those of alarms and sends, and the errors
+   * of methods that show a bug, such as a TypeError, with their stacks.
    * @default `console.error` */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
