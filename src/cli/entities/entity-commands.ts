@@ -13,8 +13,8 @@ import { table } from '../text/table.ts';
 import { viewJson } from './view-json.ts';
 import { counted, runText, viewText } from './view-text.ts';
 
-/** The time limit of a request that waits for its entity, or reads a whole index, milliseconds: that
- * of a call. */
+/** The time limit of a request that waits for its entity, or reads a whole index, milliseconds:
+ * that of a call. */
 const longMillis = 30_000;
 
 const ofSet = { '<set>': kind.name('name of the set') };
@@ -35,7 +35,12 @@ const list = command({
   async run({ set, old: oldMillis, ...given }, context) {
     const client = await context.connect();
     const stuck = given.stuck === true || oldMillis !== undefined;
-    const options = { ...given, stuck, oldMillis, ...context.limits(stuck ? longMillis : undefined) };
+    const options = {
+      ...given,
+      stuck,
+      oldMillis,
+      ...context.limits(stuck ? longMillis : undefined),
+    };
     const { entities, next, warnings } = await client.listEntities(set, options);
     if (entities.length === 0) await checkExists(client, set, context);
     const rows = entities.map(({ id, problems }) => [id, problems.join('; ')]);

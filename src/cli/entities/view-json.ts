@@ -34,6 +34,7 @@ function plain(value: unknown): unknown {
   }
   if (value instanceof Uint8Array) return `base64:${value.toBase64()}`;
   if (Symbol.iterator in value) return Array.from(value as Iterable<unknown>, plain);
-  const fields = value instanceof Error ? { ...value, name: value.name, message: value.message } : value;
+  const fields =
+    value instanceof Error ? { ...value, name: value.name, message: value.message } : value;
   return Object.fromEntries(Object.entries(fields).map(([key, part]) => [key, plain(part)]));
 }

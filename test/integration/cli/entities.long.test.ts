@@ -33,7 +33,8 @@ test('the drill: an order hangs, an alarm throws, and a send names no method', (
         setAlarm(0);
       },
       ship: () => new Promise(() => {}),
-      notify: (_order, _none, { send }) => send(orders.get('5') as never as { typo(n: 7): void }).typo(7),
+      notify: (_order, _none, { send }) =>
+        send(orders.get('5') as never as { typo(n: 7): void }).typo(7),
     };
     const orders = shop.entities('orders', {
       load: () => ({}),
@@ -50,7 +51,9 @@ test('the drill: an order hangs, an alarm throws, and a send names no method', (
 
     assert.match(await quorate(''), /^orders 1 1 1 0 shop\S+$/m);
     const stuck = /^17 the method "ship" has run .*\n23 its alarm fails\n5 a send to it fails$/m;
-    await eventually('three are stuck', async () => stuck.test(await quorate('list orders --old 1s')));
+    await eventually('three are stuck', async () =>
+      stuck.test(await quorate('list orders --old 1s')),
+    );
     assert.match(await quorate('show orders 17'), /^running the call of "ship", which began/m);
     const shown = await quorate('show orders 23');
     assert.match(shown, /TypeError: no address\n at \S*remind /);

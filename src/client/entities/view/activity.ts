@@ -50,7 +50,9 @@ export function problemOf({ entity }: Resident, oldMillis: number): string | nul
   if (run !== null && run.ageMillis >= oldMillis) {
     return `${run.task.title} has run for ${durationText(run.ageMillis)}`;
   }
-  return heldMillis >= oldMillis ? `a transaction has held it for ${durationText(heldMillis)}` : null;
+  return heldMillis >= oldMillis
+    ? `a transaction has held it for ${durationText(heldMillis)}`
+    : null;
 }
 
 function shortened(method: string): string {

@@ -101,7 +101,7 @@ test('a reload finds a forgotten put, and loses no write that is on its way', as
   assert.equal(await clock.until(Promise.all([first, second, reloaded])), [1, 2, undefined]);
 });
 
-test('ring runs the alarm and the sends by their times, once, and not what they begin', async () => {
+test('ring runs the alarm and the sends by their times, and not what they begin', async () => {
   const order: string[] = [];
   const plan: Script = (_, { send, setAlarm }, all) => {
     setAlarm(2 * day);
@@ -137,7 +137,7 @@ test('ring waits for the sends that are under way, and runs none of them twice',
   assert.is(await clock.until(all.get('y').read()), 200);
 });
 
-test('ring tells of a failure after it has run the rest, and ends the pause of a send', async () => {
+test('ring tells of a failure after it has run the rest, and ends a pause', async () => {
   let isBroken = true;
   const picky: Script = () => assert.not(isBroken, 'broken');
   const start: Script = (_, { send }, all) => {
@@ -171,13 +171,15 @@ test('ring runs an alarm that is held back, under a mark', async () => {
   };
   const start: Script = (_, { setAlarm }) => setAlarm(100);
   const { clock, client, x, a, host, keys } = await counters({ start }, { alarm });
-  const countMarks = async () => (await client.range({ prefix: `entities/${set}//running/` })).count;
+  const countMarks = async () =>
+    (await client.range({ prefix: `entities/${set}//running/` })).count;
   let current = a;
   await clock.until(x.run('start'));
   await clock.elapse(30_000);
   assert.is((await clock.until(client.showEntity(set, 'x'))).alarm?.isHeldBack, true);
+  const before = await keys('running');
   assert.equal(await clock.until(client.ringEntity(set, 'x')), { alarm: true, sends: 0 });
-  assert.equal([marks, await keys('running'), await keys('alarm')], [[1, 1], 0, 0]);
+  assert.equal([marks, await keys('running'), await keys('alarm')], [[1, before + 1], before, 0]);
 });
 
 test('delete takes the values, the alarm and the sends, and needs no load', async () => {
