@@ -110,6 +110,14 @@ export const fleetMutants: readonly Mutant[] = [
     why: 'a timer of the library throws when all servers fall silent during a move',
   },
   {
+    name: 'flood-never-pauses',
+    file: 'src/cluster/messages/outbox.ts',
+    from: 'if (this.#waitingBytes >= floodBytes) this.#brake.sent();',
+    to: '',
+    killer: { file: 'unit/cluster/messages/streams.test.ts', test: 'a flood pauses after slow' },
+    why: 'a flood on a busy machine delays all writes, until leases expire',
+  },
+  {
     name: 'hole-in-a-stream-not-reported',
     file: 'src/cluster/messages/inbox.ts',
     from: "this.#ready.push([source, 'gap']);",

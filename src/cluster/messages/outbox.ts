@@ -12,6 +12,7 @@ import { Queue } from '../../base/collections/queue.ts';
 import type { Rng } from '../../base/rng.ts';
 import { costOf, type Message } from '../../transport/messages/envelope-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
+import { FloodBrake } from './flood-brake.ts';
 import { MessageLane } from './message-lane.ts';
 
 /** How often a receiver that has not acknowledged everything is asked to, milliseconds. The last
@@ -21,6 +22,10 @@ const probeMillis = 250;
 /** A receiver that acknowledges nothing for this long misses its messages, milliseconds. Gossip
  * notices a death sooner, so this concerns a member that runs but cannot be served. */
 const stalledMillis = 5000;
+
+/** From this cost of waiting messages on, they count as a flood: a thousand small messages. A
+ * broadcast counts once for each receiver. */
+const floodBytes = 1024 * 1024;
 
 const probe: Message = { sender: '', kind: 'probe', id: 0, topic: '', data: new Uint8Array() };
 
@@ -84,11 +89,15 @@ export class Outbox {
   readonly #deps: OutboxDeps;
   readonly #streams = new Map<PeerId, Stream>();
   readonly #lane: MessageLane;
+  readonly #brake: FloodBrake;
+  /** The cost of the messages in all queues. */
+  #waitingBytes = 0;
   #lastId: number | null = null;
 
   constructor(deps: OutboxDeps) {
     this.#deps = deps;
     this.#lane = new MessageLane(deps.clock, () => this.resume());
+    this.#brake = new FloodBrake(deps.clock, () => this.resume());
   }
 
   /** Sends a message to each of `peers`, after all earlier messages to that peer. */
@@ -96,6 +105,7 @@ export class Outbox {
     if (peers.length === 0) return outgoing.done?.([]);
     const item = { outgoing, misses: [], waits: peers.length };
     const streams = peers.map((peer) => this.#streams.get(peer) ?? this.#open(peer));
+    this.#waitingBytes += peers.length * costOf(outgoing.message);
     for (const stream of streams) stream.queue.push(item);
     for (const stream of streams) this.#flush(stream);
   }
@@ -136,7 +146,8 @@ export class Outbox {
     for (let item = stream.queue.at(0); item !== undefined; item = stream.queue.at(0)) {
       if (this.#isFull(stream)) return this.#blocked(stream);
       const { message } = item.outgoing;
-      if (!this.#lane.take(costOf(message))) return;
+      if (this.#brake.isPausing || !this.#lane.take(costOf(message))) return;
+      if (this.#waitingBytes >= floodBytes) this.#brake.sent();
       const streams = [stream, ...this.#alsoReady(item, stream)];
       const lost = this.#transmit(message, streams);
       for (const one of streams) one.queue.shift();
@@ -198,6 +209,7 @@ export class Outbox {
 
   /** Notes that an item has left the queue of a stream. @param reason null: it was sent */
   #left(item: Item, { peer }: Stream, reason: Miss['reason'] | null): void {
+    this.#waitingBytes -= costOf(item.outgoing.message);
     if (reason !== null) {
       item.misses.push({ peer, reason });
       this.#deps.dropped();

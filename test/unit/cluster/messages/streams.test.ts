@@ -94,6 +94,36 @@ test('the messages for a receiver that is held leave in order when it is not any
   assert.equal([stage.got, stage.misses], [[0, 1], []]);
 });
 
+for (const [what, count, turnMillis, pauseMillis] of [
+  ['a flood pauses after slow turns, for three times as long', 9000, 100, 600],
+  ['a flood pauses for two seconds at most', 9000, 5000, 2000],
+  ['a flood does not pause after quick turns', 9000, 50, 0],
+  ['a few messages do not pause after slow turns', 300, 100, 0],
+] as const) {
+  test(what, () => {
+    const stage = new Stage();
+    const { clock, got } = stage;
+    const ids = Array.from({ length: count }, (_, id) => id);
+    stage.send(...ids);
+    stage.arrive(...stage.wire.keys());
+    for (const _ of [1, 2]) {
+      clock.block(turnMillis);
+      clock.endTurn();
+    }
+    const flowsAfter = (millis: number) => {
+      clock.pass(millis);
+      do stage.flow();
+      while (clock.endTurn() > 0);
+    };
+    if (pauseMillis > 0) {
+      flowsAfter(pauseMillis - 1);
+      assert.is(got.length, 200);
+    }
+    flowsAfter(Math.min(pauseMillis, 1));
+    assert.equal([got, stage.misses], [ids, []]);
+  });
+}
+
 test('a new stream is heard at once, and the old one no longer', () => {
   const stage = new Stage();
   stage.send(0, 1, 2);
