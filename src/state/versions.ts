@@ -33,7 +33,7 @@ export const firstVersion = 1;
 
 /** The newest state machine version that this program supports. Raise the number when you add a
  * command or change the behaviour of `apply`. */
-const newest = 3;
+const newest = 4;
 
 /** The newest version of release 0.3.0, the oldest whose servers may connect. */
 const common = 3;

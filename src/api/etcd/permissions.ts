@@ -25,5 +25,5 @@ export function storedPermission(given: Permission): StoredPermission | null {
 /** Converts a stored permission to etcd's message `Permission`. */
 export function etcdPermission({ access, key, end }: StoredPermission): Permission {
   const range_end = end?.length === 0 ? Uint8Array.of(0) : (end ?? new Uint8Array(0));
-  return { permType: accesses.indexOf(access) as Permission['permType'], key, range_end };
+  return { permType: accesses.indexOf(access as never) as Permission['permType'], key, range_end };
 }

@@ -6,6 +6,7 @@
 import { CommandError, hasCode } from '../../base/errors.ts';
 import { passwordBytesMax } from '../../base/limits.ts';
 import { nodeClock } from '../../base/node-clock.ts';
+import { byteText } from '../../base/text/byte-text.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import type { Client } from '../../client/client.ts';
@@ -15,8 +16,10 @@ import {
   namesOfRange,
   permissionKinds,
   rangeOfNames,
+  validateAccess,
   validateNames,
 } from '../../state/commands/permission-names.ts';
+import { isWithin, spanOf } from '../../state/keys/key-span.ts';
 import { kind, readSize } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
 import { type CommandContext, print, printJson, warn } from '../common/context.ts';
@@ -51,6 +54,9 @@ const nameParameters = {
   '--prefix': kind.flag('all names that begin like this'),
   '--all': kind.flag('all names of this kind', { conflicts: ['prefix'] }),
   '--on <kind>': oneOf(permissionKinds)('the kind of name', { default: 'keys' }),
+  '--methods <names>': kind.name('of a set of entities: only these, separated by commas', {
+    conflicts: ['prefix', 'all'],
+  }),
 };
 
 const user = command({
@@ -149,36 +155,54 @@ const role = command({
       run: ({ role }, context) => change(context, { $case: 'addRole', value: role }),
     }),
     grant: command({
-      description: 'allow a role to read or write',
+      description: 'allow a role to read or write, or to call or host entities',
       parameters: {
         ...roleName,
-        '<access>': oneOf(['read', 'write', 'readwrite'])('what it allows'),
+        '<access>': oneOf(['read', 'write', 'readwrite', 'call', 'host'])('what it allows'),
         ...nameParameters,
       },
       examples: [
         'role grant shop readwrite --prefix shop/',
         'role grant shop write orders --on streams',
         'role grant shop readwrite --prefix /shop --on znodes',
+        'role grant app call orders --on entities --methods balance',
+        'role grant shop host orders --on entities',
         'role grant monitor read metrics --on actions',
         'role grant auditor read --all',
       ],
-      run({ role, ...given }, context) {
+      async run({ role, ...given }, context) {
         const names = namesOf(given);
         const error = given.all ? null : validateNames(names);
         const advice = names.name.length === 0 ? `: perhaps a variable is not set; ${forAll}` : '';
         if (error !== null) throw new UsageError(error + advice);
         const access = given.access === 'readwrite' ? 'readWrite' : given.access;
-        const permission = { access, ...rangeOfNames(names) } as const;
-        return change(context, { $case: 'grantPermission', value: { role, permission } });
+        const all = rangesOf(names, given.methods).map((range) => ({ access, ...range }) as const);
+        for (const permission of all) {
+          const error = validateAccess(permission);
+          if (error !== null) throw new UsageError(error);
+        }
+        const grants = all.map((permission) => ({ role, permission }));
+        await change(
+          context,
+          ...grants.map((value) => ({ $case: 'grantPermission', value }) as const),
+        );
+        if (given.methods !== undefined) await warnOfAllMethods(context, role, names);
       },
     }),
     revoke: command({
       description: 'take a permission from a role',
       parameters: { ...roleName, ...nameParameters },
-      examples: ['role revoke shop --prefix shop/'],
+      examples: ['role revoke shop --prefix shop/', 'role revoke app orders --on entities'],
+      notes: 'Of a set of entities it takes call and host, or with --methods only those methods.',
       run({ role, ...given }, context) {
-        const permission = rangeOfNames(namesOf(given));
-        return change(context, { $case: 'revokePermission', value: { role, permission } });
+        const all = rangesOf(namesOf(given), given.methods).map((permission) => ({
+          role,
+          permission,
+        }));
+        return change(
+          context,
+          ...all.map((value) => ({ $case: 'revokePermission', value }) as const),
+        );
       },
     }),
     delete: command({
@@ -226,12 +250,12 @@ const auth = command({
 
 export const userCommands = { user, role, auth };
 
-/** Makes a change, and warns if it has no effect on clients. */
-async function change(context: CommandContext, change: Change): Promise<void> {
+/** Makes changes, and warns if they have no effect on clients. */
+async function change(context: CommandContext, ...changes: readonly Change[]): Promise<void> {
   // The change may take the right to ask from this client.
   const { isEnabled, users } = await authReport(context);
-  await send(context, change);
-  if (!isEnabled && users.length > 0 && change?.$case !== 'disable') warn(isOff);
+  for (const change of changes) await send(context, change);
+  if (!isEnabled && users.length > 0 && changes[0]?.$case !== 'disable') warn(isOff);
 }
 
 function send(context: CommandContext, change: Change): Promise<void> {
@@ -247,6 +271,24 @@ function namesOf({ name, on, prefix = false, all = false }: Values<typeof namePa
   if (all && name !== undefined) throw new UsageError('give either a name or --all');
   if (!all && name === undefined) throw new UsageError(`the name is missing; ${forAll}`);
   return { on, name: keyOf(name ?? ''), isPrefix: prefix || all };
+}
+
+/** The range of some names, or one range for each of their methods. @throws UsageError */
+function rangesOf(names: Names, methods: string | undefined) {
+  if (methods === undefined) return [rangeOfNames(names)];
+  if (names.on !== 'entities') throw new UsageError('--methods needs --on entities');
+  const distinct = new Set(methods.split(',').map((method) => method.trim()));
+  return Array.from(distinct, (method) => rangeOfNames({ ...names, method }));
+}
+
+/** A grant takes nothing away, although one for some methods may look as if it did. */
+async function warnOfAllMethods(context: CommandContext, role: string, { name }: Names) {
+  const { permissions = [] } =
+    (await authReport(context)).roles.find((one) => one.name === role) ?? {};
+  const coversSet = ({ space, key, end }: Permission) =>
+    space === 'entities' && isWithin(byteText(name), spanOf({ key, end }));
+  if (permissions.some(coversSet))
+    warn('this role may still call all methods: see "quorate role list"');
 }
 
 /**
@@ -362,7 +404,8 @@ function shown(permission: Permission): Record<'access' | 'on', string> & Record
   const names = namesOfRange({ key, end, ...(space && { space }) });
   if (names !== null) {
     const name = names.name.length === 0 ? '' : shownKey(names.name);
-    return { access, on: names.on, [names.isPrefix ? 'prefix' : 'name']: name };
+    const method = names.method && { method: printable(names.method) };
+    return { access, on: names.on, [names.isPrefix ? 'prefix' : 'name']: name, ...method };
   }
   return {
     access,

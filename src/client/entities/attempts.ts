@@ -8,12 +8,13 @@
  * after its caller was told that it did nothing.
  */
 
-import { QuorateError } from '../../base/errors.ts';
+import { hasCode, QuorateError } from '../../base/errors.ts';
 import type { ClientCore } from '../core.ts';
 import { type AttemptEnd, CallWindow } from '../fleet/call-window.ts';
 import type { Failure } from '../fleet/handlers.ts';
 import type { SentCall } from '../fleet/sends.ts';
 import type { ShardOwner } from '../types/shard-shapes.ts';
+import { MethodTopics } from './method-topics.ts';
 import type { Names } from './names.ts';
 import { type OpenCall, unanswered } from './open-call.ts';
 import {
@@ -82,7 +83,7 @@ export interface Attempt {
 /** The attempts of one program at one set. */
 export class Attempts {
   readonly #core: ClientCore;
-  readonly #names: Names;
+  readonly #topics: MethodTopics;
   readonly #hasMethod: (name: string) => boolean;
   readonly #hosts = new Map<string, KnownHost>();
   #number = 0;
@@ -91,7 +92,7 @@ export class Attempts {
    *   deploy goes on */
   constructor(core: ClientCore, names: Names, hasMethod: (name: string) => boolean) {
     this.#core = core;
-    this.#names = names;
+    this.#topics = new MethodTopics(names);
     this.#hasMethod = hasMethod;
   }
 
@@ -102,7 +103,8 @@ export class Attempts {
     let bytes = 0;
     for (const call of queue) {
       bytes += call.ask.argument.length;
-      const fits = call.once === null && bytes <= bytesMax && calls.length < callsMax;
+      const hasRoom = bytes <= bytesMax && calls.length < callsMax;
+      const fits = call.once === null && hasRoom && this.#topics.mayJoin(calls[0] ?? call, call);
       if (calls.length === 0 || fits) calls.push(call);
       if (!fits || !takesMore) break;
     }
@@ -127,6 +129,7 @@ export class Attempts {
   async #exchange(attempt: Attempt, known: KnownHost, isQuestion: boolean, waits: Waits) {
     const { calls, owner, held, timeoutMillis: patienceMillis } = attempt;
     const [first] = calls;
+    const topic = this.#topics.of(first, calls);
     let sent = null as SentCall<Reply> | null;
     const send = (transitMillis: number, left: () => void) => {
       if (first.trail.hasReply || !calls.every(({ isOpen }) => isOpen)) return null;
@@ -137,7 +140,7 @@ export class Attempts {
         if (!isQuestion) call.trail.cancel();
       }
       const data = isQuestion ? questionOf(request, known) : request;
-      sent = this.#core.program.request(owner.value, this.#names.topic, data, left);
+      sent = this.#core.program.request(owner.value, topic, data, left);
       return sent;
     };
     const bytes = isQuestion ? 0 : calls.reduce((sum, { ask }) => sum + ask.argument.length, 0);
@@ -146,13 +149,20 @@ export class Attempts {
     waits(cancel);
     try {
       const end = await answer;
-      if (typeof end !== 'string') return this.#outcomesOf(calls, this.#heard(known, end.answer));
+      if (typeof end !== 'string') {
+        const outcomes = this.#outcomesOf(calls, this.#heard(known, end.answer));
+        return this.#topics.answered(calls, topic, outcomes);
+      }
       if (sent !== null && first.isOpen && calls.length === 1) first.trail.keep(sent);
       else sent?.cancel();
       const late = first.trail.takeReply();
       const silent = calls.map((): Outcome => ({ again: silences[end] }));
       return late === null ? silent : [...this.#outcomesOf(calls, late), ...silent.slice(1)];
     } catch (error) {
+      if (hasCode(error, 'PERMISSION_DENIED')) {
+        const { code, message } = error as QuorateError;
+        return this.#topics.refused(calls, topic, { code, message });
+      }
       const isInDoubt = calls.some((call) => call.isInDoubt);
       return calls.map(() => outcomeOf(error, isInDoubt));
     }
@@ -180,7 +190,7 @@ export class Attempts {
     const { clock, program } = this.#core;
     const window = new CallWindow<Reply>({
       clock,
-      askReceipt: () => program.request(name, this.#names.topic, receiptRequest, () => {}),
+      askReceipt: () => program.request(name, this.#topics.working, receiptRequest, () => {}),
       bytesOf: (reply) => ('result' in reply ? reply.result.length : 0),
     });
     const known = { window, host: '', now: 0, arrivedAt: 0, takesMore: false };

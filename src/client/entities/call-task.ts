@@ -95,6 +95,10 @@ export class CallTask implements OutermostTask, NestedTask {
     return this.#record?.isKeyed === true;
   }
 
+  get isLimited(): boolean {
+    return this.#caller.request.isLimited === true;
+  }
+
   get isOrphan(): boolean {
     return this.#caller.isOrphan;
   }

@@ -48,19 +48,16 @@ export class EntitySet implements Entities<EntityMethods> {
       if (core.name === null) {
         throw invalidInput('to host entities, connect with the option join, or with a server');
       }
-      const host = new Host(
-        hostDepsOf({ ...deps, names, definition, report, warn }),
-        this.#shardOf,
-      );
+      const shardOf = this.#shardOf;
+      const host = new Host(hostDepsOf({ ...deps, names, definition, shardOf, report, warn }));
       this.#host = host;
       const stopCalls = core.program.handle(
         names.topic,
         (data, _, user) => host.receive(data, user),
-        report,
-        depthOf,
+        { refused: report, depthOf, below: (...message) => host.receiveBelow(...message) },
       );
       // A host that may not read this topic serves all the same. An operator learns why it is deaf.
-      const stopRequests = core.program.handle(names.operatorTopic, host.operate, () => {});
+      const stopRequests = core.program.handle(names.operatorTopic, host.operate, { refused: () => {} });
       stopHandling = () => {
         stopCalls();
         stopRequests();

@@ -17,6 +17,7 @@ export type Definition = NonNullable<ReturnType<typeof takes.entities.options>>;
 export interface HostDeps extends FleetDeps {
   readonly names: Names;
   readonly definition: Definition;
+  readonly shardOf: (id: string) => number;
   readonly results: ResultLeases;
   readonly notifier: Notifier;
   readonly errors: LastErrors;

@@ -14,6 +14,7 @@ import type { ShardHandler } from '../types/shard-shapes.ts';
 import { retryMillis } from './agenda.ts';
 import { HeldArguments } from './held-arguments.ts';
 import type { HostDeps } from './host-deps.ts';
+import { limitedTo, offTopic } from './method-topics.ts';
 import { shardCount } from './names.ts';
 import type { NoticeReply } from './notifier.ts';
 import { OwnedShard } from './owned-shard.ts';
@@ -46,10 +47,10 @@ export class Host {
   #formerAttempts = new Map<string, number>();
   #isAging = false;
 
-  constructor(deps: HostDeps, shardOf: (id: string) => number) {
+  constructor(deps: HostDeps) {
     this.#id = deps.newId();
     this.#deps = deps;
-    this.#shardOf = shardOf;
+    this.#shardOf = deps.shardOf;
   }
 
   /** The number of entities in memory. */
@@ -63,10 +64,15 @@ export class Host {
       const given = v.parse(notices, data).notices;
       return given.map((notice) => this.#shards.get(this.#shardOf(notice.id))?.hear(notice) ?? []);
     }
-    return this.#admit(v.parse(request, data), user).then(([first, ...more]) => {
-      const now = this.#deps.core.clock.monotonicMillis();
-      return { ...(first as Outcome), more, host: this.#id, now };
-    });
+    return this.#admit(v.parse(request, data), user).then(this.#replyOf);
+  }
+
+  /** Handles a call of a topic below that of the set, which names a method. */
+  receiveBelow(data: unknown, subtopic: string, user: string | null): Promise<Reply> | Reply {
+    const given = v.parse(request, data);
+    const limited = limitedTo(subtopic, given, this.#deps.definition.ttlMillis);
+    if (limited === null) return this.#replyOf([offTopic]);
+    return this.#admit(limited, user).then(this.#replyOf);
   }
 
   /** Handles a message of the operator's topic. */
@@ -104,6 +110,11 @@ export class Host {
       await until(signal, (next) => core.clock.after(retryMillis, next));
     }
   }
+
+  readonly #replyOf = ([first, ...more]: readonly Outcome[]): Reply => {
+    const now = this.#deps.core.clock.monotonicMillis();
+    return { ...(first as Outcome), more, host: this.#id, now };
+  };
 
   #admit(given: Request, user: string | null): Promise<readonly Outcome[]> {
     const { id, token, host, notAfter } = given;

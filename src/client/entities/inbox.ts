@@ -13,7 +13,7 @@ import { retryMillis } from './agenda.ts';
 import type { Due } from './names.ts';
 import { amend, type Done, transact } from './outermost.ts';
 import { notHere } from './protocol.ts';
-import type { Row } from './sends.ts';
+import { type Row, rowIn } from './sends.ts';
 import { type Handled, type Inheritance, noResult, postpone, timedTask } from './timed-tasks.ts';
 
 /** The longest pause before a row is read again, milliseconds. The wall clock may jump. */
@@ -46,14 +46,18 @@ export async function deliver(
   const runs: (readonly [Send, Done])[] = [];
   let hasFailed = false;
   for (const { key, value, createRevision } of rows.keys) {
-    const row = decodeValue(value) as Row;
+    const name = decoder.decode(key);
+    // A row in another shard than that of its entity would give the entity two owners.
+    const row = deps.shardOf(due.id) === shard.number ? rowIn(name, value) : null;
+    if (row === null && runs.length === 0) return await discard(entity, name);
+    if (row === null) break;
     const leftMillis = isEarly ? 0 : (row.retryAt ?? 0) - deps.core.clock.wallMillis();
     if (leftMillis > 0 && runs.length === 0) {
       return { ran: 0, stopped: null, pauseMillis: Math.min(leftMillis, pauseMillisMax) };
     }
     if (leftMillis > 0 || hasFailed) break;
     const isSuspect = inheritance.isSuspect(row, createRevision < token);
-    const send = { ...row, key: decoder.decode(key), isSuspect };
+    const send = { ...row, key: name, isSuspect };
     const done = await run(entity, send, () => shard.isOpen && !hasFailed);
     runs.push([send, done]);
     if (!('result' in done.outcome)) break;
@@ -74,6 +78,13 @@ export async function deliver(
   const later: Row = { method, argument, ...counts, retryAt: at };
   await amend(entity, () => [{ key, value: encodeValue(later, 'the send') }]);
   return { ran: first, stopped: outcome, pauseMillis: 0 };
+}
+
+/** Deletes a row that the library has not written. It would hold up the sends behind it. */
+async function discard({ shard, deps }: Activation, key: string): Promise<Handled> {
+  await shard.store.commit([{ key, value: null }]);
+  deps.warn(invalidInput(`the key "${oneLine(key, 256)}" is no valid send, and was deleted`));
+  return { ran: 0, stopped: null, pauseMillis: 0 };
 }
 
 function run(entity: Activation, send: Send, mayBegin: () => boolean): Promise<Done> {

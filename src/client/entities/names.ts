@@ -4,7 +4,7 @@
  *     data/ID/KEY                        a value of the storage; without KEY: the alarm
  *     alarm/SHARD/TIME/ID                the index by which a shard's owner finds due alarms; its
  *                                        value is empty, unless the alarm has failed
- *     inbox/SHARD/TIME/ID/SENDER/ORDER   a send that has not run yet; TIME 0: it has no delay
+ *     inbox/SHARD/TIME/ID/SENDER/SEND    a send that has not run yet; TIME 0: it has no delay
  *     result/ID/CALL                     a remembered result, under a lease
  *     results/KIND/LEASE                 the bytes of the results under that lease
  *     guard/SHARD                        written when a held entity gives up its transaction
@@ -13,12 +13,11 @@
  * Programs of different releases share these keys, so the layout must not change.
  */
 
+import { entitiesPrefix, operatorMark, prefixOfSet } from '../../base/entity-names.ts';
+
 /** The number of shards of every set. It is fixed, because the indexes depend on it. Up to 25
  * programs get shares that differ by a tenth at most. */
 export const shardCount = 256;
-
-/** What the keys of all sets begin with, and the names of their shards. */
-export const entitiesPrefix = 'entities/';
 
 /** An alarm, or all sends of one sender that are due at one time. */
 export interface Due {
@@ -46,7 +45,7 @@ export type Names = ReturnType<typeof namesOf>;
 
 /** Builds the names that the set with this name uses. */
 export function namesOf(name: string) {
-  const prefix = `${entitiesPrefix}${name}//`;
+  const prefix = prefixOfSet(name);
   const alarms = timeIndex(`${prefix}alarm/`, (key, rest) => ({ id: rest, key, next: `${key}\0` }));
   const inbox = timeIndex(`${prefix}inbox/`, (key, rest) => {
     const sends = key.slice(0, key.lastIndexOf('/') + 1);
@@ -58,7 +57,7 @@ export function namesOf(name: string) {
     shards: entitiesPrefix + name,
     topic: prefix,
     /** It does not begin as `topic` does, so no permission for the prefix of calls includes it. */
-    operatorTopic: `operate/${prefix}`,
+    operatorTopic: operatorMark + prefix,
     alarms,
     inbox,
     subject: (id: string) => `"${id}" of "${name}"`,

@@ -12,6 +12,7 @@ import type { Activation, Ended } from './activation.ts';
 import { bytesOf, type Change } from './changes.ts';
 import { outcomeOfRead } from './errors.ts';
 import { Hold, holds } from './hold.ts';
+import { mayNotHold } from './method-topics.ts';
 import { notHere, type Outcome, type Part, type Transaction } from './protocol.ts';
 import type { Result } from './result-leases.ts';
 import type { Run, Scene, Task } from './run.ts';
@@ -30,6 +31,8 @@ export interface NestedTask extends Task {
   readonly isKeyed: boolean;
   /** Whether a notice has said that the transaction is over. */
   readonly isOrphan: boolean;
+  /** Whether its caller may call only some methods, and so may not hold the entity. */
+  readonly isLimited: boolean;
   /** Called under the entity's lock. @returns the outcome if the method must not run */
   check(scene: Scene): Promise<Outcome | null> | Outcome | null;
   /** The result of a call with an idempotency key. */
@@ -98,8 +101,13 @@ async function finish(
   if (changes.length === 0 && !restsOnCalls && !task.isKeyed) {
     return withoutStep(run, task, outcome);
   }
+  if (task.isLimited && changes.length === 0 && !branch?.hasWritten && !task.isKeyed) {
+    entity.unload();
+    return withoutStep(run, task, outcome);
+  }
   let refused = notHere;
   try {
+    if (task.isLimited) throw mayNotHold(run);
     assertFits(run, changes, outcome.result);
     const { results } = entity.deps;
     const reservation = task.isKeyed && (await results.reserve(task.resultOf(outcome.result)));
@@ -114,7 +122,7 @@ async function finish(
     }
     if (reservation) reservation.settle(false);
   } catch (error) {
-    const isFinal = hasCode(error, 'TOO_LARGE') || hasCode(error, 'STATE_FULL');
+    const isFinal = task.isLimited || hasCode(error, 'TOO_LARGE') || hasCode(error, 'STATE_FULL');
     const { code, message } = error as QuorateError;
     if (isFinal) refused = { failed: { code, message } };
   }

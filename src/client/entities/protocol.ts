@@ -69,7 +69,11 @@ export type Call = v.InferOutput<typeof call>;
 export const request = v.object({
   ...callFields,
   id: v.string(),
-  caller: v.string(),
+  /** Names the caller's record, which must not be that of somebody's idempotency key. */
+  caller: v.pipe(
+    v.string(),
+    v.check((caller) => !caller.startsWith(keyMark)),
+  ),
   /** Grows with each request of the caller, so that the owner can ignore one that was overtaken. */
   attempt: v.number(),
   /** Names a call that other callers may make too; null: only this caller repeats it. */
@@ -96,6 +100,8 @@ export const request = v.object({
   more: v.optional(v.array(call)),
   /** Whether the argument is left out, because the host may still have it. Not for 0.3.0. */
   isQuestion: v.optional(v.boolean()),
+  /** Set by the host: the request has come on the topic of its method (method-topics.ts). */
+  isLimited: v.optional(v.boolean()),
 });
 
 /** One attempt of a caller's oldest calls of an entity. */

@@ -7,9 +7,10 @@
  */
 
 import { hash } from 'node:crypto';
-import { invalidInput } from '../../base/errors.ts';
+import { inSet, methodOfSend } from '../../base/entity-names.ts';
+import { invalidInput, unlessThrown } from '../../base/errors.ts';
 import { isMethodName } from '../arguments.ts';
-import { encodeValue } from '../support/structured.ts';
+import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { Change } from './changes.ts';
 import { type Names, sortable } from './names.ts';
 import { encoded } from './protocol.ts';
@@ -75,6 +76,15 @@ export function rowOf({ sender, receiver, method, argument, at }: Send): Change 
   const from = hash('sha256', sender.address, 'base64url').slice(0, 22);
   sendsTotal += 1;
   const order = `${sortable(sender.token)}-${sortable(sendsTotal)}`;
-  const rest = `${encodeURIComponent(id)}/${from}/${order}`;
-  return { key: names.inbox.key(shardOf(id), at, rest), value: encodeValue(row, 'the send') };
+  const value = encodeValue(row, 'the send');
+  const rest = `${encodeURIComponent(id)}/${from}/${order}:${encodeURIComponent(method)}`;
+  return { key: names.inbox.key(shardOf(id), at, rest), value };
+}
+
+/** Reads a stored send; null: the library has not written it. Servers allow a send by the method in
+ * its key, so no other method may run. */
+export function rowIn(key: string, value: Uint8Array): Row | null {
+  const row = unlessThrown(() => decodeValue(value)) as Row | null | undefined;
+  const method = methodOfSend(inSet(key)?.rest ?? '');
+  return method !== null && row?.method === method ? row : null;
 }

@@ -6,6 +6,7 @@
  * part. Messages that running handlers wait for get further parts, so those handlers can end.
  */
 
+import { inSet, prefixOfSet } from '../../base/entity-names.ts';
 import { type ErrorCode, QuorateError } from '../../base/errors.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import type { ProgramMessage } from '../../proto/generated/quorate/v1/quorate.ts';
@@ -48,18 +49,22 @@ export function bytesOf({ topic, data }: ProgramMessage): number {
 }
 
 /** Gets the error for which a topic gets no messages. */
-export type Refused = (error: QuorateError) => void;
+type Refused = (error: QuorateError) => void;
 
 /** Tells how many running handlers wait for the message with this data. */
-export type DepthOf = (data: unknown) => number;
+type DepthOf = (data: unknown) => number;
 
 /** What the library's own handlers may add to their topic. */
-interface TopicHooks {
-  readonly refused: Refused | undefined;
-  readonly depthOf: DepthOf | undefined;
+export interface TopicHooks {
+  readonly refused?: Refused;
+  readonly depthOf?: DepthOf;
+  /** For the topic of a set of entities: handles the calls of the topics that begin with it.
+   * @param subtopic the rest of such a topic */
+  readonly below?: (data: unknown, subtopic: string, user: string | null) => unknown;
 }
 
 interface Topic extends TopicHooks {
+  readonly name: string;
   readonly handler: MessageHandler<never>;
   /** The memory of the messages whose handlers have not returned, by their depth. */
   readonly bytes: number[];
@@ -124,7 +129,7 @@ export class Handlers {
     if (this.#topics.has(name)) {
       throw new QuorateError('CONFLICT', `the topic "${name}" has a handler: remove that first`);
     }
-    const topic = { ...hooks, handler, bytes: Array<number>(depthMax + 1).fill(0) };
+    const topic = { ...hooks, name, handler, bytes: Array<number>(depthMax + 1).fill(0) };
     this.#topics.set(name, topic);
     return () => {
       if (this.#topics.get(name) !== topic) return false;
@@ -136,7 +141,7 @@ export class Handlers {
   /** Begins the handler of a message. Never throws. */
   run(message: ProgramMessage, end: HandlerEnd): void {
     const name = message.topic;
-    const topic = this.#topics.get(name);
+    const topic = this.#topics.get(name) ?? this.#topicAbove(name);
     if (topic === undefined) {
       return end.failed({
         code: 'NOT_FOUND',
@@ -150,11 +155,12 @@ export class Handlers {
       const data = topic.depthOf && decodeValue(message.data);
       const depth = Math.min(topic.depthOf?.(data) ?? 0, depthMax);
       if (!this.#hasRoom(topic, depth)) return end.failed(this.#overloaded(name));
-      result = topic.handler(
-        (data ?? decodeValue(message.data)) as never,
-        message.name,
-        message.user ?? null,
-      );
+      const value = (data ?? decodeValue(message.data)) as never;
+      const user = message.user ?? null;
+      result =
+        name === topic.name
+          ? topic.handler(value, message.name, user)
+          : topic.below?.(value, name.slice(topic.name.length), user);
       if (typeof (result as PromiseLike<unknown> | null)?.then === 'function') {
         const release = this.#hold(topic, message, depth, end);
         this.#running.set(end, Promise.resolve(result).then(end.returned, threw).finally(release));
@@ -172,6 +178,12 @@ export class Handlers {
     return failureOf(`the handler of "${name}" on ${this.#self}`, error);
   }
 
+  #topicAbove(name: string): Topic | undefined {
+    const place = inSet(name);
+    const topic = place === null ? undefined : this.#topics.get(prefixOfSet(place.set));
+    return topic?.below && topic;
+  }
+
   /** A topic may take as much as it leaves free, so that one whose handlers hang leaves half. So
    * may each of its depths. */
   #hasRoom({ bytes }: Topic, depth: number): boolean {
@@ -187,10 +199,9 @@ export class Handlers {
 
   /** Counts a message whose handler runs. @returns a function for the end of the handler */
   #hold(topic: Topic, message: ProgramMessage, depth: number, end: HandlerEnd): () => void {
-    const name = message.topic;
     const count = (bytes: number): void => {
       topic.bytes[depth] = (topic.bytes[depth] as number) + bytes;
-      if (this.#topics.get(name) === topic) this.#bytes += bytes;
+      if (this.#topics.get(topic.name) === topic) this.#bytes += bytes;
     };
     const bytes = bytesOf(message);
     count(bytes);

@@ -25,7 +25,7 @@ import type { MemberEvents } from '../readers/member-watch.ts';
 import type { Fleet, MemberCallOptions, MessageHandler } from '../types/fleet-shapes.ts';
 import type { WatchMembersOptions } from '../types/member-shapes.ts';
 import { Deliveries } from './deliveries.ts';
-import { type DepthOf, Handlers, type Refused } from './handlers.ts';
+import { Handlers, type TopicHooks } from './handlers.ts';
 import type { LineEvent, Step } from './line.ts';
 import { Lines, type LinesOwner } from './lines.ts';
 import { encoded, topicOf } from './message-parts.ts';
@@ -163,16 +163,10 @@ export class Program implements Fleet {
     this.#tell({ $case: 'tags', value: { tags } });
   }
 
-  /** @param refused gets the error if a server gives this program no messages of the topic */
-  handle<Data>(
-    given: string,
-    handler: MessageHandler<Data>,
-    refused?: Refused,
-    depthOf?: DepthOf,
-  ): () => void {
+  handle<Data>(given: string, handler: MessageHandler<Data>, hooks: TopicHooks = {}): () => void {
     const topic = topicOf(given);
     const checked = take(callback<MessageHandler<never>>(), handler, 'handler');
-    const remove = this.#handlers.add(topic, checked, { refused, depthOf });
+    const remove = this.#handlers.add(topic, checked, hooks);
     const tell = (isHandled: boolean) =>
       this.#tell({ $case: 'topics', value: { topics: [topic], isHandled } });
     tell(true);

@@ -27,6 +27,8 @@ const accesses: Readonly<Record<string, string>> = {
   read: 'Read',
   write: 'Write',
   readWrite: 'Read and write',
+  call: 'Call',
+  host: 'Host',
 };
 
 /** The changes of users and roles that the view can make, each with the label of its button and the
@@ -198,6 +200,9 @@ function RoleEntry({ role: one, all }: { readonly role: Role; readonly all: User
       value={{ role, permission: withBytes(row) }}
     >
       <p class="mono">{permissionText(row)}</p>
+      {row.space === 'entities' && !row.key.includes('//') && (
+        <p>The role also loses its other permissions for exactly these entities.</p>
+      )}
       <p>The role has {users}. They lose this permission at once, also in their open calls.</p>
     </Ask>
   );
@@ -253,8 +258,10 @@ function permissionText(permission: Permission): string {
   return `${accesses[access]} ${permission.space || 'keys'} from “${shown(key)}” ${until}`;
 }
 
-function namesText({ on, name, isPrefix }: Names): string {
+function namesText({ on, name, isPrefix, method }: Names): string {
   const text = shown(byteText(name));
+  if (method !== undefined) return `“${shown(utf8Text(method))}” of the entities “${text}”`;
+  if (on === 'entities' && !isPrefix) return `the entities “${text}”`;
   if (!isPrefix) return `the ${on.slice(0, -1)} “${text}”`;
   return text === '' ? `all ${on}` : `${on} that begin with “${text}”`;
 }
@@ -340,10 +347,14 @@ function AddRole(): VNode {
 /** The accesses that allow something for these names. Locks and the like are written only by those
  * who may also read them. */
 function accessesFor(names: Names): typeof accesses {
-  const [only, other] = neededAccess(rangeOfNames(names));
+  const known = neededAccess(rangeOfNames(names));
+  const needed = known.length > 0 ? known : ['read', 'write'];
+  const isBoth = needed.includes('read') && needed.includes('write');
   const isComposed = /locks|elections|shards|machines/.test(names.on);
   const isOffered = (access: string): boolean =>
-    only && !other ? access === only : !(isComposed && access === 'write');
+    access === 'readWrite'
+      ? isBoth
+      : needed.includes(access) && !(isComposed && access === 'write');
   return Object.fromEntries(Object.entries(accesses).filter(([access]) => isOffered(access)));
 }
 
@@ -352,15 +363,23 @@ function GrantPermission({ role }: { readonly role: string }): VNode {
   const [on, setOn] = useState<Names['on']>('keys');
   const [match, setMatch] = useState<'prefix' | 'name' | 'all'>('prefix');
   const [text, setText] = useState('');
+  const [method, setMethod] = useState('');
   const isAll = match === 'all';
-  const names = { on, name: textBytes(utf8Text(isAll ? '' : text)), isPrefix: match !== 'name' };
+  const isOneSet = on === 'entities' && match === 'name';
+  const names = {
+    on,
+    name: textBytes(utf8Text(isAll ? '' : text)),
+    isPrefix: match !== 'name',
+    method: (isOneSet && method.trim()) || undefined,
+  };
   const offered = accessesFor(names);
-  const access = wanted in offered ? wanted : (Object.keys(offered).at(-1) ?? wanted);
+  const usual = on === 'entities' ? 'call' : Object.keys(offered).at(-1);
+  const access = wanted in offered ? wanted : (usual ?? wanted);
   // A grant replaces the permission for the same names, so it must include what that one allows.
   const held = useLive('getUsers')
     .value?.roles.find(({ name }) => name === role)
     ?.permissions.find((one) => isSameRange(withBytes(one), rangeOfNames(names)))?.access;
-  const both = held === undefined || held === access ? access : 'readWrite';
+  const both = held === undefined || held === access || on === 'entities' ? access : 'readWrite';
   const value = { role, permission: { access: both, ...rangeOfNames(names) } };
   const title = `Grant a permission to ${named(role)}`;
   const error = isAll ? null : validateNames(names);
@@ -370,6 +389,7 @@ function GrantPermission({ role }: { readonly role: string }): VNode {
       <Select label="On" options={permissionKinds} value={on} choose={setOn} />
       <Choice label="Which" options={matches} value={match} choose={setMatch} />
       {!isAll && <Field label={names.isPrefix ? 'Prefix' : 'Name'} value={text} change={setText} />}
+      {isOneSet && <Field label="Only the method" value={method} change={setMethod} />}
       <Choice label="Access" options={offered} value={access} choose={setAccess} />
       {(isAll || text !== '') && (
         <p>

@@ -7,6 +7,7 @@
 
 import sortedBTree from 'sorted-btree';
 import { unreachable } from '../../base/assert.ts';
+import { byteText } from '../../base/text/byte-text.ts';
 import type { Index } from '../../raft/types.ts';
 import {
   type AuthChange,
@@ -14,6 +15,7 @@ import {
   type AuthState,
   isValidRange,
   type Limits,
+  methodMark,
   type NameRange,
   type Permission,
   root,
@@ -174,8 +176,11 @@ export class AuthDraft implements AuthState {
     if (!isValidRange(permission)) return 'invalidRange';
     const all = this.roles.get(role);
     if (all === undefined) return 'roleNotFound';
-    // As in etcd, only the first permission that begins at this key can be replaced.
-    const first = all.find((each) => haveSameStart(each, permission));
+    // As in etcd, only the first permission that begins at this key can be replaced. `call`
+    // does not replace `host`, because a role may need both in any order.
+    const isRival = ({ access }: Permission) =>
+      permission.space !== 'entities' || access === permission.access;
+    const first = all.find((each) => haveSameStart(each, permission) && isRival(each));
     const own = copyOf(permission);
     const changed =
       first !== undefined && isSameRange(first, own)
@@ -188,7 +193,7 @@ export class AuthDraft implements AuthState {
   #revoke({ role, range }: Change<'revokePermission'>): AuthError | null {
     const all = this.roles.get(role);
     if (all === undefined) return 'roleNotFound';
-    const left = all.filter((each) => !isSameRange(each, range));
+    const left = all.filter((each) => !isSameRange(each, range) && !isMethodOf(each, range));
     if (left.length === all.length) return 'permissionNotGranted';
     this.setRole(role, left);
     return this.#changed();
@@ -214,6 +219,12 @@ function haveSameStart(a: NameRange, b: NameRange): boolean {
 function isSameRange(a: NameRange, b: NameRange): boolean {
   const isSameEnd = a.end && b.end ? compareBytes(a.end, b.end) === 0 : a.end === b.end;
   return isSameEnd && haveSameStart(a, b);
+}
+
+/** Whether a permission is for one method of the set that `set` names. */
+function isMethodOf({ space, key }: NameRange, set: NameRange): boolean {
+  if (space !== 'entities' || set.space !== space || set.end !== null) return false;
+  return byteText(key).startsWith(byteText(set.key) + methodMark);
 }
 
 function without(user: User, role: string): User {

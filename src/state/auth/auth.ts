@@ -31,6 +31,8 @@ import { type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart, Weight } from '../state-part.ts';
 import type { ZnodeView } from '../zookeeper/znodes.ts';
 import { AuthDraft, copyOf } from './auth-draft.ts';
+import { isAllowedSend, withImplied } from './entity-grants.ts';
+import { entityRefusal } from './entity-refusals.ts';
 
 const noLogin: ErrorInfo = {
   code: 'UNAUTHENTICATED',
@@ -51,7 +53,7 @@ const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the
 
 const noTopic: ErrorInfo = {
   code: 'PERMISSION_DENIED',
-  message: 'no role of this user has a permission for any topics',
+  message: 'no role of this user has a permission for any topics or entities',
 };
 
 /** The merged permissions of all roles of one user, with cached results of expensive checks. */
@@ -62,11 +64,11 @@ class Rights {
    * store's revision changes. */
   allLeases: { readonly revision: number; readonly access: string; readonly ok: boolean } | null =
     null;
-  readonly #permissions: readonly Permission[];
+  readonly permissions: readonly Permission[];
   readonly #spans = { read: new Map<unknown, SpanSet>(), write: new Map<unknown, SpanSet>() };
 
   constructor(permissions: readonly Permission[]) {
-    this.#permissions = permissions;
+    this.permissions = withImplied(permissions);
   }
 
   /** Whether the user may read or write any name of a namespace. */
@@ -81,7 +83,7 @@ class Rights {
     if (spans === undefined) {
       const fits = (one: Permission): boolean =>
         one.space === space && (one.access === access || one.access === 'readWrite');
-      spans = new SpanSet(this.#permissions.filter(fits).map(spanOf));
+      spans = new SpanSet(this.permissions.filter(fits).map(spanOf));
       this.#spans[access].set(space, spans);
     }
     return spans;
@@ -149,8 +151,12 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     if (need === 'root') return notRoot;
     const rights = this.#rightsOf(user);
     if (need === 'anyTopic') return rights.hasAny('topics') ? null : noTopic;
-    const missing = withEachLeaseOnce(need).find((one) => !this.#allows(rights, one));
-    return missing === undefined ? null : notPermitted(missing);
+    const missing = withEachLeaseOnce(need).find(
+      (one) => !this.#allows(rights, one) && !isAllowedSend(rights.permissions, one),
+    );
+    if (missing === undefined) return null;
+    const message = entityRefusal(name, this.#state, missing) ?? notPermitted(missing);
+    return { code: 'PERMISSION_DENIED', message };
   }
 
   /** Returns the range of znode paths around `path` (in UTF-8) that a user may write; null: the
@@ -241,13 +247,12 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
   }
 }
 
-/** The error for a missing permission. It names no key, because the keys of a lease may be
+/** The message for a missing permission. It names no key, because the keys of a lease may be
  * secret. */
-function notPermitted(missing: Access): ErrorInfo {
+function notPermitted(missing: Access): string {
   const { space = 'keys', key } = 'range' in missing ? missing.range : {};
   const what = key && space === 'actions' ? `the action ${byteText(key)}` : `these ${space}`;
-  const message = `no role of this user has the permission ${missing.access} for ${what}`;
-  return { code: 'PERMISSION_DENIED', message };
+  return `no role of this user has the permission ${missing.access} for ${what}`;
 }
 
 /** Removes repeated leases from a list of needed access. Each put of a transaction may name the

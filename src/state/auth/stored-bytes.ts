@@ -22,6 +22,7 @@ import type { Groups } from '../queues/groups.ts';
 import type { Streams } from '../streams/streams.ts';
 import { totalsOf, type Znode } from '../zookeeper/znode.ts';
 import type { Znodes } from '../zookeeper/znodes.ts';
+import { inboxesOf, withImplied } from './entity-grants.ts';
 import type { LeaseHolders } from './lease-holders.ts';
 import { type Sized, SpanTotals } from './span-totals.ts';
 
@@ -153,7 +154,8 @@ function storesData(command: Command | WriteOp): boolean {
 
 function writable({ roles }: AuthState, user: User): readonly (readonly [Space, KeySpan])[] {
   if (user.roles.includes(root)) return spaces.map((space) => [space, { from: '', end: null }]);
-  const all = user.roles.flatMap((role) => roles.get(role) ?? []);
+  const granted = user.roles.flatMap((role) => roles.get(role) ?? []);
+  const all = [...withImplied(granted), ...inboxesOf(granted)];
   return spaces.flatMap((space) => {
     const own = all.filter((one) => one.access !== 'read' && (one.space ?? 'keys') === space);
     return new SpanSet(own.map(spanOf)).spans.map((span) => [space, span] as const);

@@ -60,7 +60,7 @@ export const anonymous: Caller = { name: '', passwordIndex: 0 };
 
 /** The namespaces, besides keys, for which permissions can be granted. The order is part of the
  * stored format. */
-export const spaces = ['streams', 'groups', 'znodes', 'actions', 'topics'] as const;
+export const spaces = ['streams', 'groups', 'znodes', 'actions', 'topics', 'entities'] as const;
 
 /** A namespace for permissions other than keys, such as `streams`. */
 export type Space = (typeof spaces)[number];
@@ -75,9 +75,17 @@ export interface NameRange extends KeyRange {
   readonly space?: Space;
 }
 
+/** What a permission can allow. `call` and `host` are for entities, and the others for all other
+ * names. The order is part of the stored format. */
+export const accesses = ['read', 'write', 'readWrite', 'call', 'host'] as const;
+
+/** In the namespace `entities`, a name is that of a set. The name of a permission to call one method
+ * is the set, this mark and the method. */
+export const methodMark = '//';
+
 /** What a role may do with a range of names. */
 export interface Permission extends NameRange {
-  readonly access: 'read' | 'write' | 'readWrite';
+  readonly access: (typeof accesses)[number];
 }
 
 /** Selects the permissions that are about keys. etcd's API knows no other permissions. */
@@ -212,7 +220,7 @@ const range: Fields<NameRange> = { key, end: optional(key), space: maybe(word(sp
 
 /** The format of a permission. */
 export const permission = record<Permission>({
-  access: word(['read', 'write', 'readWrite'] as const),
+  access: word(accesses),
   ...range,
 });
 
@@ -263,6 +271,7 @@ export const authCommands = {
       adding.includes(change.kind) ? 'adds' : 'frees',
     since: ({ change }: { change: AuthChange }) => {
       const range = 'permission' in change ? change.permission : 'range' in change && change.range;
+      if (range && range.space === 'entities') return 4;
       return change.kind === 'newKey' || (range && range.space === 'topics') ? 3 : 1;
     },
     body: record({ tag: sessionTag, change }),

@@ -6,9 +6,12 @@
  */
 
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { callMark, prefixOfSet } from '../../base/entity-names.ts';
+import { topicBytesMax } from '../../base/limits.ts';
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import { isOneLine } from '../../base/text/one-line.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
-import { actions, type NameRange, type Permission, spaces } from './auth-commands.ts';
+import { actions, methodMark, type NameRange, type Permission, spaces } from './auth-commands.ts';
 import { prefixEnd } from './built-commands.ts';
 import { compareBytes } from './byte-order.ts';
 
@@ -37,6 +40,8 @@ export interface Names {
   /** The name or the prefix. Only a prefix may be empty, which covers all names. */
   readonly name: Uint8Array;
   readonly isPrefix: boolean;
+  /** Of one set of entities: the only method that is meant. @default all */
+  readonly method?: string | undefined;
 }
 
 /** The start of the range that covers all names: the byte 0, because the range of a permission
@@ -44,7 +49,10 @@ export interface Names {
 const firstName = Uint8Array.of(0);
 
 /** Converts a name or a prefix to the range of keys that a permission stores. */
-export function rangeOfNames({ on, name, isPrefix }: Names): NameRange {
+export function rangeOfNames({ on, name, isPrefix, method }: Names): NameRange {
+  if (method !== undefined) {
+    return { space: 'entities', key: joinBytes([name, utf8Bytes(methodMark + method)]), end: null };
+  }
   const kind = composed.find((each) => each.on === on);
   if (kind !== undefined) {
     const key = joinBytes([utf8Bytes(kind.prefix), name, utf8Bytes(isPrefix ? '' : '//')]);
@@ -59,6 +67,11 @@ export function rangeOfNames({ on, name, isPrefix }: Names): NameRange {
  * is possible with etcdctl. */
 export function namesOfRange({ space, key, end }: NameRange): Names | null {
   const on = space ?? 'keys';
+  const mark = on === 'entities' && end === null ? byteText(key).indexOf(methodMark) : -1;
+  if (mark >= 0) {
+    const method = decodeUtf8(key.subarray(mark + methodMark.length)) ?? '';
+    return { on, name: key.subarray(0, mark), isPrefix: false, method };
+  }
   if (end === null) return { on, name: key, isPrefix: false };
   const name = end.length === 0 && compareBytes(key, firstName) === 0 ? new Uint8Array(0) : key;
   if (compareBytes(end, prefixEnd(name)) !== 0) return null;
@@ -78,8 +91,9 @@ const actionAccess = {
   storage: ['read', 'write'],
 } satisfies Record<(typeof actions)[number], readonly string[]>;
 
-/** Which of `read` and `write` any request needs for a range of names. */
+/** Which accesses any request needs for a range of names. */
 export function neededAccess({ space, key, end }: NameRange): readonly string[] {
+  if (space === 'entities') return byteText(key).includes(methodMark) ? ['call'] : ['call', 'host'];
   if (space !== 'actions') return space === 'groups' ? ['write'] : ['read', 'write'];
   const covered = actions.filter((action) => {
     const order = compareBytes(utf8Bytes(action), key);
@@ -93,8 +107,27 @@ export function neededAccess({ space, key, end }: NameRange): readonly string[] 
 export function validateAccess({ access, ...range }: Permission): string | null {
   const needed = neededAccess(range);
   if (needed.length === 0) return `the actions are ${actions.join(', ')}`;
+  if (range.space === 'entities') return validateOfEntities({ access, ...range });
+  if (access === 'call' || access === 'host') return `${access} is only for entities`;
   if (access === 'readWrite' || needed.includes(access)) return null;
   return `${access} allows nothing on these ${range.space}: grant ${needed[0]}`;
+}
+
+function validateOfEntities({ access, ...range }: Permission): string | null {
+  if (access !== 'call' && access !== 'host') return 'for entities, grant call or host';
+  if (range.end !== null) {
+    const isOfSets = [range.key, range.end].every((key) => !byteText(key).includes(methodMark));
+    return isOfSets ? null : 'a prefix of sets has no // in it';
+  }
+  const { name, method } = namesOfRange(range) as Names;
+  const set = decodeUtf8(name) ?? '';
+  if (set === '' || set.endsWith('/')) return 'the name of a set is text without a / at its end';
+  if (method === undefined) return null;
+  if (access === 'host') return 'a host runs all methods: only call can be limited to some';
+  const topic = prefixOfSet(set) + callMark + method;
+  if (method === '' || !isOneLine(method)) return 'the name of a method is one line of text';
+  const excess = utf8Bytes(topic).length - topicBytesMax;
+  return excess > 0 ? `the names of the set and the method are ${excess} bytes too long` : null;
 }
 
 /** Returns in one line why a permission for a typed name or prefix is not granted; null: it is. An
@@ -103,6 +136,7 @@ export function validateNames({ on, name, isPrefix }: Names): string | null {
   const text = decodeUtf8(name) ?? '';
   if (name.length === 0) return `the ${isPrefix ? 'prefix' : 'name'} is empty`;
   if (on === 'znodes' && !text.startsWith('/')) return 'the path of a znode begins with /';
+  if (on === 'entities' && text.includes(methodMark)) return 'the name of a set has no // in it';
   const isMeant = (action: string): boolean =>
     isPrefix ? action.startsWith(text) : action === text;
   return on !== 'actions' || actions.some(isMeant) ? null : `the actions are ${actions.join(', ')}`;

@@ -7,6 +7,7 @@ import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
 import {
   type AuthChange,
   type AuthError,
+  accesses,
   authErrorMessages,
   spaces,
 } from '../../../src/state/commands/auth-commands.ts';
@@ -21,7 +22,7 @@ const range = fc.record(
   { requiredKeys: ['key', 'end'] },
 );
 const permission = fc
-  .tuple(is('read', 'write', 'readWrite'), range)
+  .tuple(is(...accesses), range)
   .map(([access, names]) => ({ access, ...names }));
 const hash = fc.string({ maxLength: 60 });
 /** Who makes a request. */

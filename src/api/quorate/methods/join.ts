@@ -6,6 +6,7 @@
  * Its user is the one that its connection has proved, whatever it says.
  */
 
+import { inSet, prefixOfSet } from '../../../base/entity-names.ts';
 import type { ErrorInfo } from '../../../base/errors.ts';
 import { messageBytesMax, topicBytesMax } from '../../../base/limits.ts';
 import { isOneLine } from '../../../base/text/one-line.ts';
@@ -122,7 +123,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
       isFull: () => isFull(call, queuedBytesMax),
       receivedBytes: () => call.receivedBytes ?? 0,
       send: (event) => this.#send(event),
-      mayHandle: (topic) => this.#denial(toRead, topic) === null,
+      mayHandle: (topic) => this.#mayHandle(topic),
       close: (error) => this.#fail(error),
     });
     if ('code' in attached) throw failure(attached);
@@ -175,7 +176,7 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     if (data.length > messageBytesMax)
       throw badRequest(`data has at most ${messageBytesMax} bytes`);
     if (kind === 'reply' || kind === 'failure') {
-      if (this.#denial(toRead, topic) === null) program.send({ kind, id, topic: '', data }, name);
+      if (this.#mayHandle(topic)) program.send({ kind, id, topic: '', data }, name);
       return;
     }
     const { authorizer } = this.#backend;
@@ -224,6 +225,13 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     const all = running.flatMap(({ addresses }) => addresses);
     const addresses = this.#call.client.isOnThisHost ? all : addressesForRemote(all);
     this.#send({ $case: 'pong', value: { addresses } });
+  }
+
+  /** A host of entities also gets the topics below that of its set. */
+  #mayHandle(topic: string): boolean {
+    if (this.#denial(toRead, topic) === null) return true;
+    const place = inSet(topic);
+    return place !== null && this.#denial(toRead, prefixOfSet(place.set)) === null;
   }
 
   #denial(access: typeof toRead, topic: string): ErrorInfo | null {

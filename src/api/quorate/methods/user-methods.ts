@@ -8,6 +8,7 @@ import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import type { Decoded } from '../../../proto/protobuf.ts';
 import {
   type AuthChange,
+  accesses,
   authErrorMessages,
   authReport,
   isPasswordHash,
@@ -136,7 +137,7 @@ function permissionChange({
     ...(space !== '' && { space: oneOf('space', space, spaces) }),
   };
   if (kind === 'revokePermission') return { kind, role, range };
-  const access = oneOf('access', permission.access, ['read', 'write', 'readWrite']);
+  const access = oneOf('access', permission.access, accesses);
   const error = validateAccess({ ...range, access });
   if (error !== null) throw badRequest(error);
   return { kind, role, permission: { ...range, access } };

@@ -5,7 +5,8 @@
 
 import { shardsPrefix } from '../../../proto/client/shard-keys.ts';
 import type { EntitySetSummary } from '../../types/entity-view-shapes.ts';
-import { entitiesPrefix, namesOf } from '../names.ts';
+import { entitiesPrefix } from '../../../base/entity-names.ts';
+import { namesOf } from '../names.ts';
 import { groupsOfKeys } from './groups.ts';
 import { Hosts, type Look } from './hosts.ts';
 
