@@ -73,8 +73,9 @@ async function hostCarts(client: Client) {
       look: () => account.balance(),
       nest: () => account.deposit(1),
       alone: () => account.deposit(10, { commitAlone: true }),
-      sendDeposit: (_, __, { send }) => send(account).deposit(100),
-      sendBalance: (_, __, { send }) => send(account).balance(),
+      sendDeposit: (_: object, __: undefined, { send }: EntityContext) =>
+        send(account).deposit(100),
+      sendBalance: (_: object, __: undefined, { send }: EntityContext) => send(account).balance(),
     },
   });
   await carts.ready();
@@ -187,7 +188,8 @@ test('a host that may call one method of another set runs no other by calls or s
     assert.is(await account.balance(), 0);
 
     await paste(stage, refusal);
-    assert.match((await errorOf(cart.nest())).message, 'host accounts --on entities');
+    const held = await errorOf(cart.nest());
+    assert.match(held.message, /with commitAlone, or run .* host accounts --on entities/);
     await Promise.all([cart.alone(), cart.sendDeposit()]);
     await eventually('the send', async () => (await account.balance()) === 110);
     await command(stage, 'role grant shop host accounts --on entities');
@@ -220,6 +222,23 @@ test('a key in the inbox runs only the method that it names, at the owner of its
     for (const error of errors) assert.match((error as Error).message, 'is no valid send');
     assert.equal((await stage.operator.range({ prefix: 'entities/accounts//' })).keys, []);
     assert.is(await account.balance(), 0);
+  }));
+
+test('what a host stores and sends counts towards the limit of its user', () =>
+  withStage({}, async (stage) => {
+    const grants = ['host carts --on entities', 'call accounts --on entities'];
+    await using shop = await userWith(stage, 'shop', ...grants);
+    await command(stage, 'user limit shop --stored-bytes 1MB');
+    const stored = async () => {
+      const { users } = await stage.operator.auth({});
+      return users.find(({ name }) => name === 'shop')?.storedBytes ?? 0;
+    };
+    const keys = ['entities/carts//data/1/a', namesOf('accounts').inbox.key(0, 0, 'a/b/1:deposit')];
+    for (const key of keys) {
+      const before = await stored();
+      await shop.put(key, 'x'.repeat(1000));
+      assert.ok((await stored()) >= before + 1000, key);
+    }
   }));
 
 test('the refusal of a user without a role has all the commands that it needs', () =>
