@@ -239,4 +239,14 @@ test('this program needs no version that it does not know', () => {
   assert.is(new Machine(base).version, 1);
 });
 
+test('a permission for entities waits until no server of 0.3.0 is left', () => {
+  const range = { space: 'entities', key: Uint8Array.of(97), end: null } as const;
+  for (const change of [
+    { kind: 'grantPermission', role: 'r', permission: { access: 'call', ...range } },
+    { kind: 'revokePermission', role: 'r', range },
+  ] as const) {
+    assert.is(machineVersions.neededBy({ op: 'changeAuth', tag: null, change }), 4);
+  }
+});
+
 test.run();
