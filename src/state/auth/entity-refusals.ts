@@ -45,9 +45,9 @@ export function entityRefusal(name: string, state: AuthState, missing: Access): 
     ],
   ];
   const line = commands.map((words) => `quorate ${words.map(shellWord).join(' ')}`).join(' && ');
-  const what = `${mayHost ? 'use' : access} ${method ? `"${method}" of ` : ''}the entities "${set}"`;
-  const how = mayHost ? 'to allow all calls (a host needs "host" for "call")' : 'to allow it';
-  return printable(`the user "${name}" may not ${what}; ${how}, run: ${line}`);
+  const verb = method ? `call "${method}" of` : mayHost ? 'use' : access;
+  const how = mayHost ? 'to allow all calls (for a host, write host instead of call)' : 'to allow it';
+  return printable(`the user "${name}" may not ${verb} the entities "${set}"; ${how}, run: ${line}`);
 }
 
 function lackOf(missing: Access, isHost: () => boolean): Lack | null {

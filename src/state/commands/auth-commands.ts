@@ -79,8 +79,8 @@ export interface NameRange extends KeyRange {
  * names. The order is part of the stored format. */
 export const accesses = ['read', 'write', 'readWrite', 'call', 'host'] as const;
 
-/** In the namespace `entities`, a name is that of a set. The name of a permission to call one method
- * is the set, this mark and the method. */
+/** In the namespace `entities`, a name is that of a set. The name of a permission to call one
+ * method is the set, this mark and the method. */
 export const methodMark = '//';
 
 /** What a role may do with a range of names. */

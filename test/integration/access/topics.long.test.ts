@@ -88,7 +88,7 @@ for (const lacking of ['keys', 'topics'] as const) {
       await using ann = await join(stage, 'ann');
       const carts = ann.entities('carts', { load: () => ({}), methods: {}, onError: () => {} });
       await eventually('the end of the host', () => carts.signal.aborted);
-      assert.match(carts.signal.reason.message, lacking);
+      assert.match(carts.signal.reason.message, /"ann" may not (host|use) the entities "carts"/);
     }));
 }
 
