@@ -46,8 +46,9 @@ export function entityRefusal(name: string, state: AuthState, missing: Access): 
   ];
   const line = commands.map((words) => `quorate ${words.map(shellWord).join(' ')}`).join(' && ');
   const verb = method ? `call "${method}" of` : mayHost ? 'use' : access;
-  const how = mayHost ? 'to allow all calls (for a host, write host instead of call)' : 'to allow it';
-  return printable(`the user "${name}" may not ${verb} the entities "${set}"; ${how}, run: ${line}`);
+  const refusal = `the user "${name}" may not ${verb} the entities "${set}"`;
+  const what = mayHost ? 'all calls (for a host, write host instead of call)' : 'it';
+  return printable(`${refusal}; to allow ${what}, run: ${line}`);
 }
 
 function lackOf(missing: Access, isHost: () => boolean): Lack | null {
