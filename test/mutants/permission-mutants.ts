@@ -690,7 +690,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'send-runs-in-any-shard',
-    file: 'src/client/entities/shard-host.ts',
+    file: 'src/client/entities/inbox.ts',
     from: 'deps.shardOf(due.id) === shard.number',
     to: 'true',
     killer: { file: 'integration/access/entities.long.test.ts', test: 'a key in the inbox' },

@@ -57,7 +57,9 @@ export class EntitySet implements Entities<EntityMethods> {
         { refused: report, depthOf, below: (...message) => host.receiveBelow(...message) },
       );
       // A host that may not read this topic serves all the same. An operator learns why it is deaf.
-      const stopRequests = core.program.handle(names.operatorTopic, host.operate, { refused: () => {} });
+      const stopRequests = core.program.handle(names.operatorTopic, host.operate, {
+        refused: () => {},
+      });
       stopHandling = () => {
         stopCalls();
         stopRequests();

@@ -5,7 +5,13 @@
  * Invariant: a user without any permission `host` gets no right to write a key from here.
  */
 
-import { callMark, entitiesPrefix, inSet, methodOfSend, operatorMark } from '../../base/entity-names.ts';
+import {
+  callMark,
+  entitiesPrefix,
+  inSet,
+  methodOfSend,
+  operatorMark,
+} from '../../base/entity-names.ts';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import { type Access, methodMark, type Permission } from '../commands/auth-commands.ts';
 import { prefixEnd } from '../commands/built-commands.ts';

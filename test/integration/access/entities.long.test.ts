@@ -224,6 +224,36 @@ test('a key in the inbox runs only the method that it names, at the owner of its
     assert.is(await account.balance(), 0);
   }));
 
+test('the requests of an operator need host', () =>
+  withStage({}, async (stage) => {
+    await using bank = await userWith(stage, 'bank', 'host accounts --on entities');
+    const account = (await hostAccounts(bank)).get('ann');
+    await account.deposit(5);
+    const requestsOf = (client: Client) => [
+      () => client.showEntity('accounts', 'ann'),
+      () => client.listEntities('accounts'),
+      () => client.cancelEntity('accounts', 'ann'),
+      () => client.ringEntity('accounts', 'ann'),
+      () => client.reloadEntity('accounts', 'ann'),
+      () => client.dropSends('accounts', 'ann', 'deposit'),
+      () => client.deleteEntity('accounts', 'ann'),
+    ];
+    const callers = [
+      ['call accounts --on entities'],
+      ['call --all --on entities'],
+      ['call accounts --on entities --methods balance'],
+      ['read --prefix entities/ --on shards', 'write --prefix entities/ --on topics'],
+    ];
+    for (const [number, grants] of callers.entries()) {
+      await using caller = await userWith(stage, `app${number}`, ...grants);
+      for (const request of requestsOf(caller)) await assertDenied(request(), 'host accounts');
+    }
+    assert.is(await account.balance(), 5);
+    await using keeper = await userWith(stage, 'keeper', 'host accounts --on entities');
+    for (const request of requestsOf(keeper)) await request();
+    assert.is(await account.balance(), 0);
+  }));
+
 test('what a host stores and sends counts towards the limit of its user', () =>
   withStage({}, async (stage) => {
     const grants = ['host carts --on entities', 'call accounts --on entities'];

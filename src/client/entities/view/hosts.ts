@@ -131,10 +131,10 @@ function doubtOf(error: unknown, subject: string): unknown {
   return new QuorateError(code, `${doubt} (${message})`);
 }
 
-function deaf(host: string, { operatorTopic }: Names): QuorateError {
+function deaf(host: string, { name }: Names): QuorateError {
   const message =
-    `${host} takes no requests of operators: upgrade that program from Quorate 0.3.0, or let ` +
-    `its user read the topic "${operatorTopic}"`;
+    `${host} takes no requests of operators: upgrade that program from Quorate 0.3.0, or give ` +
+    `its user the permission host for the entities "${name}"`;
   return new QuorateError('UPGRADE_PENDING', message);
 }
 

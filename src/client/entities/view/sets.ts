@@ -3,9 +3,9 @@
  * one page of keys for each set, and counts the rest.
  */
 
+import { entitiesPrefix } from '../../../base/entity-names.ts';
 import { shardsPrefix } from '../../../proto/client/shard-keys.ts';
 import type { EntitySetSummary } from '../../types/entity-view-shapes.ts';
-import { entitiesPrefix } from '../../../base/entity-names.ts';
 import { namesOf } from '../names.ts';
 import { groupsOfKeys } from './groups.ts';
 import { Hosts, type Look } from './hosts.ts';
