@@ -6,6 +6,7 @@
  * other senders have other rows, and go on.
  */
 
+import { invalidInput } from '../../base/errors.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { Activation } from './activation.ts';
