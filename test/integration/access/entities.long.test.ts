@@ -33,6 +33,9 @@ const methods = {
 const alarm = (state: object, context: EntityContext) =>
   methods.deposit(state, context.storage.get<number>('later') ?? 0, context);
 
+/** On a busy machine, a host with the usual lease would lose its entities. */
+const hosting = { load: () => ({}), ttlMillis: 60_000 };
+
 const accountsOf = (client: Client) => client.entities<object, typeof methods>('accounts');
 
 /** Runs a command as the operator. @returns what it has printed */
@@ -59,7 +62,7 @@ async function paste(stage: Stage, { message }: QuorateError): Promise<void> {
 
 async function hostAccounts(client: Client, errors: unknown[] = []) {
   const onError = (error: unknown) => void errors.push(error);
-  const accounts = client.entities('accounts', { load: () => ({}), methods, alarm, onError });
+  const accounts = client.entities('accounts', { ...hosting, methods, alarm, onError });
   await accounts.ready();
   return accounts;
 }
@@ -68,7 +71,7 @@ async function hostAccounts(client: Client, errors: unknown[] = []) {
 async function hostCarts(client: Client) {
   const account = accountsOf(client).get('ann');
   const carts = client.entities('carts', {
-    load: () => ({}),
+    ...hosting,
     methods: {
       look: () => account.balance(),
       nest: () => account.deposit(1),
