@@ -7,6 +7,7 @@
 import type { GroupName } from '../../base/data.ts';
 import { hasCode, QuorateError } from '../../base/errors.ts';
 import type { StreamRecord } from '../../proto/client/client-messages.ts';
+import { failuresSuffix } from '../../proto/client/dead-letter-names.ts';
 import { takes } from '../arguments.ts';
 import type { CallOptions } from '../types/calls.ts';
 import type {
@@ -16,7 +17,7 @@ import type {
   RetryDeadLettersOptions,
 } from '../types/group-shapes.ts';
 import { asJson } from '../values.ts';
-import { deadLetterStreamOf, failuresSuffix } from './dead-letters.ts';
+import { deadLetterStreamOf } from './dead-letters.ts';
 import type { GroupCalls } from './group-calls.ts';
 import type { StreamCalls } from './stream-calls.ts';
 

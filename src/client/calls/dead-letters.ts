@@ -9,11 +9,9 @@ import { invalidInput } from '../../base/errors.ts';
 import { streamNameBytesMax } from '../../base/limits.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import { utf8Bytes, utf8Length } from '../../base/text/utf8.ts';
+import { defaultDeadLetterStream, failuresSuffix } from '../../proto/client/dead-letter-names.ts';
 import type { Job, JobFailure } from '../types/group-shapes.ts';
 import type { Op } from './key-ops.ts';
-
-/** Appended to the name of a dead-letter stream, this gives the name of its stream of failures. */
-export const failuresSuffix = '.errors';
 
 /** The error text of a dead letter is cut at this length, bytes. */
 const errorBytesMax = 1024;
@@ -28,7 +26,11 @@ type Queue = GroupName & { readonly deadLetterStream: string };
 export function deadLetterStreamOf(
   options: GroupName & { readonly deadLetterStream: string | undefined },
 ): string {
-  const { stream, group, deadLetterStream: name = `dead/${stream}/${group}` } = options;
+  const {
+    stream,
+    group,
+    deadLetterStream: name = defaultDeadLetterStream(stream, group),
+  } = options;
   const bytesMax = streamNameBytesMax - failuresSuffix.length;
   const isQueue = name === stream || name + failuresSuffix === stream;
   // A name with the suffix could be another queue's stream of failures, which a retry trims.

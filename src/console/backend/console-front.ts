@@ -41,6 +41,7 @@ import type { ReplicaApi } from '../../replica/api.ts';
 import { actions, logged } from './action-log.ts';
 import { Backups, type SaveBackup } from './backups.ts';
 import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.ts';
+import { deadLetterQueries } from './dead-letter-queries.ts';
 import { EventStreams } from './event-streams.ts';
 import { fleetQueries } from './fleet-queries.ts';
 import { leaseQueries } from './lease-queries.ts';
@@ -110,15 +111,19 @@ export class ConsoleFront implements Front {
 
   serve(replica: ReplicaApi): void {
     this.leave();
-    const { timeline, waiting } = this.#deps;
+    const { clock, timeline, waiting } = this.#deps;
     const { getLoad, getTimeline } = ConsoleDefinition.methods;
     // These member calls are served even if this server's console is off, because the consoles of
     // other servers show the load and the events of all members.
     this.#ask = {
-      load: memberCall(replica, getLoad, ({ minutes, step }) => ({
-        samples: this.#load.recent(minutes, step),
-        server: replica.serverHello().server,
-      })),
+      load: memberCall(replica, getLoad, ({ minutes, step }) => {
+        this.#noteMembers(replica);
+        return {
+          ...this.#load.coverage(clock.monotonicMillis()),
+          samples: this.#load.recent(minutes, step),
+          server: replica.serverHello().server,
+        };
+      }),
       timeline: memberCall(replica, getTimeline, ({ limit }) => {
         const { self, members } = replica.status();
         return { events: timeline.report(limit, self.name, members.length), waiting: waiting() };
@@ -184,12 +189,17 @@ export class ConsoleFront implements Front {
         dataBytes: dataBytesOf(replica),
         isCurrent,
       });
-      const status = replica.status();
-      this.#load.noteMembers(status.members.map(({ memberId }) => memberId));
-      timeline.observe(status);
+      this.#noteMembers(replica);
+      timeline.observe(replica.status());
       meters.sampleRoundTrips(replica.details().peers);
       this.#sampleLater(replica, sampleMillis, isCutOff);
     });
+  }
+
+  /** A server that catches up passes through old memberships, which say nothing about now. */
+  #noteMembers(replica: ReplicaApi): void {
+    if (replica.isBehindJoin) return;
+    this.#load.noteMembers(replica.status().members, this.#deps.clock.monotonicMillis());
   }
 
   async #answer(path: string, exchange: Exchange, gateway: JsonGatewayDeps): Promise<void> {
@@ -289,6 +299,7 @@ export class ConsoleFront implements Front {
       ...consoleMethods(deps, this.#ask as MemberCalls),
       ...leaseQueries(deps),
       ...fleetQueries(deps),
+      ...deadLetterQueries(deps),
       signIn: {
         rule: 'anyone',
         handle: ({ ticket }, call) => {

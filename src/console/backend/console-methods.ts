@@ -22,7 +22,8 @@ import type {
 } from '../../proto/generated/quorate/console/v1/console.ts';
 import type { ReplicaApi } from '../../replica/api.ts';
 import { authReport } from '../../state/commands/auth-commands.ts';
-import { clusterLoad, type LoadHistory, stepFor } from './load-history.ts';
+import { clusterLoad } from './cluster-load.ts';
+import { type LoadHistory, stepFor } from './load-history.ts';
 import { clusterEvents } from './timeline.ts';
 
 /** Handlers for a subset of the methods of the console's gRPC service. */
@@ -88,13 +89,11 @@ export function consoleMethods(deps: QueryDeps, ask: MemberCalls) {
         waiting: [...waiting.values()].slice(0, waitingShownMax),
       };
     }),
-    getLoad: browsing(deps, 'user', async ({ minutes }, { replica }) => {
-      load.noteMembers(replica.status().members.map(({ memberId }) => memberId));
-      const { answers, missing } = await ask.load({ minutes, step: stepFor(minutes) });
-      const all = answers.map((one) => one.samples);
-      const samples = clusterLoad(all, missing.length > 0);
-      const younger = answers.filter((one) => one.samples.length < samples.length);
-      return { samples, missing, younger: younger.flatMap(({ server }) => server || []) };
+    getLoad: browsing(deps, 'user', async ({ minutes }) => {
+      const step = stepFor(minutes);
+      const { answers, missing } = await ask.load({ minutes, step });
+      const silent = missing.map(({ server }) => server);
+      return { ...clusterLoad(answers, silent, step), missing };
     }),
     getUsers: browsing(deps, 'root', (_, { state }) => authReport(state.auth.state)),
 

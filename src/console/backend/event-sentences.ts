@@ -15,7 +15,7 @@ const proseFields = ['reason', 'finding', 'rule', 'error', 'errors', 'used', 'to
 
 /**
  * The sentences that the timeline shows in place of a log message. `{name}` stands for a field of
- * the event. The first sentence is the heading, by which repeats are counted, so it must have no
+ * the event. The first sentence is the heading, by which floods are counted, so it must have no
  * field that an outsider can choose.
  */
 export const rewordings: Readonly<Record<string, string>> = {
@@ -42,9 +42,9 @@ export const rewordings: Readonly<Record<string, string>> = {
   'stepped down': 'This server is no longer the leader.',
   'still no leader': 'There is still no leader. There has been none for {forMillis}.',
   'no leader; looking for the other members':
-    'There is no leader, so this server looks for the other members. It asks {addresses}.',
+    'This server looks for a leader among the other members. It asks {addresses}.',
   'no leader: clients were sent to other servers':
-    'There is no leader, so clients were sent to other servers.',
+    'This server has sent its clients to others. It knows no leader.',
   'from now on, start this server with peers':
     'This server should be started with peers from now on. Its command is: {command}.',
   'message astray': 'This server got a message that was not meant for it.',
@@ -152,8 +152,10 @@ export const rewordings: Readonly<Record<string, string>> = {
   'read the list of revoked certificates': 'The list of revoked certificates was read.',
   'closed a connection, because its certificate was revoked':
     'A connection was closed, because its certificate was revoked. It came from {remote}.',
-  'an operator uses the console': 'An operator asked to {request}. Their address is {from}.',
-  'a request from the console has failed': 'The request to {request} has failed.',
+  // These name their server, or equal requests at two servers would be merged into one event.
+  'an operator uses the console':
+    'An operator asked to {request}. They used the console of this server, from {from}.',
+  'a request from the console has failed': 'The request to {request} has failed at this server.',
   // The process
   listening: 'This server has started. It listens at {addresses}.',
   'serving metrics, health and status over HTTP':
@@ -188,7 +190,7 @@ export const details: Readonly<Record<string, string>> = {
   'a login has failed': 'Its address and user were {attempt}.',
   'a ZooKeeper client has seen the data of another cluster: restart the client':
     'Its address is {client}.',
-  'an operator has disconnected a client': 'It was {client}. Its user was {user}.',
+  'an operator has disconnected a client': 'It was {client}, at this server. Its user was {user}.',
 };
 
 /** The heading of an event, without a full stop, and its other sentences. A sentence is left out if

@@ -35,8 +35,8 @@ const pauseMillisMin = 500;
 const pauseMillisMax = 2500;
 const pauseFactor = 200;
 
-/** The searches for locks and shards are slow, so each pauses for this many times as long as it
- * took, up to `locksPauseMillisMax`. */
+/** The searches for locks, shards and dead letters are slow, so each pauses for this many times as
+ * long as it took, up to `locksPauseMillisMax`. */
 const locksPauseFactor = 100;
 const locksPauseMillisMax = 10_000;
 
@@ -184,7 +184,7 @@ export class EventStreams {
       if (call.isClosed) return;
       call.isClosed = true;
       const now = clock.monotonicMillis();
-      const rest = /Locks|Shards/.test(name) ? (now - begunAt) * locksPauseFactor : 0;
+      const rest = /Locks|Shards|DeadLetters/.test(name) ? (now - begunAt) * locksPauseFactor : 0;
       live.pausedUntil = now + (pauseMillis[name] ?? Math.min(rest, locksPauseMillisMax));
       const isSlow = rest > pauseMillisMax;
       live.stamp = this.#send(live, { at: live.at, result, isSlow }) ? itsStamp : null;

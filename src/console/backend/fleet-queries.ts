@@ -27,13 +27,20 @@ const shardKeysMax = 10_000;
 /** The handlers of the console's queries about the fleet, by method name. */
 export function fleetQueries(deps: QueryDeps) {
   return {
-    getFleet: browsing(deps, 'user', (request: NamesRequest, view, call) =>
-      membersOf(request, view, call, deps.authorizer),
+    getFleet: browsing(deps, 'user', async (request: NamesRequest, view, call) =>
+      pageOf(await membersOf(request, view, call, deps.authorizer), request, view),
     ),
-    getShards: browsing(deps, 'root', shardsOf),
+    getShards: browsing(deps, 'root', async (request: NamesRequest, view, call) => {
+      const isSearch = request.text.length > 0;
+      const members = isSearch ? await membersOf(request, view, call, deps.authorizer) : [];
+      return await shardsOf(request, view, members);
+    }),
   } satisfies ConsoleMethods;
 }
 
+type Member = Awaited<ReturnType<typeof membersOf>>[number];
+
+/** The servers and the running programs, and whether each matches the text of the request. */
 async function membersOf(
   request: NamesRequest,
   view: View,
@@ -42,18 +49,25 @@ async function membersOf(
 ) {
   const principal = principalOf(call);
   await new Promise<void>((then) => withPermissions(authorizer, principal, then));
-  const [find, from] = [finderOf(nameOf(request.text)), nameOf(request.from)];
+  const find = finderOf(nameOf(request.text));
   const { members } = view.replica.roster;
   if (!members.ok) throw failure(members.error);
   const feed = visibleMembers(authorizer, principal, () => {});
   const { members: servers = [], programs = [] } = feed.take() ?? {};
   feed.stop();
-  const all = [
-    ...servers.map((one) => ({ ...one, server: '' })),
+  return [
+    ...servers.map((one) => ({ ...one, server: '', user: null })),
     ...programs.filter(({ health }) => health !== 'left'),
-  ]
-    .map((member) => ({ ...member, tags: tagsText(member.tags, ', ') }))
-    .filter(({ name, server, tags }) => find(utf8Text(`${name}\n${server}\n${tags}`)) >= 0);
+  ].map((member) => {
+    const tags = tagsText(member.tags, ', ');
+    const words = [member.name, member.server, member.user, tags].join('\n');
+    return { ...member, tags, isMatch: find(utf8Text(words)) >= 0 };
+  });
+}
+
+function pageOf(members: readonly Member[], request: NamesRequest, view: View) {
+  const from = nameOf(request.from);
+  const all = members.filter(({ isMatch }) => isMatch);
   const rest = all
     .map((member) => ({ ...member, id: utf8Text(member.name) }))
     .filter(({ id }) => id >= from)
@@ -111,24 +125,43 @@ async function* setsFrom(view: View, from: string): AsyncGenerator<ShardSet> {
   if (set) yield set;
 }
 
-async function shardsOf(request: NamesRequest, view: View) {
+/**
+ * Returns a function that keeps the owners which a search means: those whose value has the text,
+ * and the members that match. Nothing ties an owner to a program unless its value is the program's
+ * name. So while any member matches, all other owners are kept too, as guesses.
+ */
+function ownerFilter(text: string, members: readonly Member[]) {
+  const find = finderOf(text);
+  const matches = new Map(members.map(({ name, isMatch }) => [utf8Text(name), isMatch]));
+  const isAnyMatch = members.some(({ isMatch }) => isMatch);
+  return (owner: Owner): (Owner & { isGuess?: true })[] => {
+    if (find(owner.value) >= 0 || matches.get(owner.value)) return [owner];
+    return isAnyMatch && !matches.has(owner.value) ? [{ ...owner, isGuess: true }] : [];
+  };
+}
+
+async function shardsOf(request: NamesRequest, view: View, members: readonly Member[]) {
   const find = finderOf(nameOf(request.text));
+  const ifMeant = ownerFilter(nameOf(request.text), members);
   // This must be the hash of `shardOf` in the library: docs/reference/shards.md.
   const keyHash = hash('sha256', request.key, 'buffer').readUInt32BE();
   const copied = (one: Owner) => ({ ...one, key: view.copy(one.key), value: view.copy(one.value) });
   const sets: Writable<Shards_Set>[] = [];
-  let [searched, listed] = [0, 0];
+  let [searched, listed, others] = [0, 0, 0];
   for await (const { name, firstKey, count, keys, ...set } of setsFrom(
     view,
     nameOf(request.from),
   )) {
     if (searched >= searchedMax || listed >= shardKeysMax || sets.length >= rowsMax) {
-      return { sets, next: view.copy(firstKey) };
+      return { sets, others, next: view.copy(firstKey) };
     }
     searched += keys;
     const all = [...set.owners.values()];
-    const owners = find(name) >= 0 ? all : all.filter(({ value }) => find(value) >= 0);
-    if (owners.length === 0) continue;
+    const owners = find(name) >= 0 ? all : all.flatMap(ifMeant);
+    if (owners.length === 0) {
+      others += 1;
+      continue;
+    }
     listed += keys;
     const keyShard = request.key.length > 0 && count > 0 ? keyHash % count : null;
     const keyOwner = all.find(({ shards }) => shards.includes(keyShard ?? -1));
@@ -141,5 +174,5 @@ async function shardsOf(request: NamesRequest, view: View) {
       keyOwner: keyOwner && copied(keyOwner),
     });
   }
-  return { sets };
+  return { sets, others };
 }

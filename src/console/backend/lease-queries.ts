@@ -10,7 +10,7 @@ import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/methods/
 import { queueOf } from '../../api/quorate/methods/lock-methods.ts';
 import { Slices } from '../../api/quorate/methods/slices.ts';
 import { unlessThrown } from '../../base/errors.ts';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
+import { formatLeaseId, type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
 import { byteText, fromUtf8Text, textBytes } from '../../base/text/byte-text.ts';
 import { excerpt, finderOf } from '../../base/text/excerpts.ts';
 import { parseShardKey } from '../../proto/client/shard-keys.ts';
@@ -77,6 +77,10 @@ interface Found {
   readonly createRevision: number;
 }
 
+function headOf(value: Uint8Array): string {
+  return excerpt(byteText(value.subarray(0, valueBytesMax + 1)), 0, valueBytesMax);
+}
+
 /** Yields the keys of a range, and lets the server work between. */
 export async function* keysIn(view: View, slices: Slices, from: string, end: string | null) {
   for (let next: string | null = from; next !== null;) {
@@ -87,8 +91,7 @@ export async function* keysIn(view: View, slices: Slices, from: string, end: str
     for (const version of reader.list({ from: start, end })) {
       if (version === null) continue;
       const { key, lease, createRevision } = version;
-      const head = byteText(reader.valueOf(version).subarray(0, valueBytesMax + 1));
-      part.push({ key, lease, createRevision, value: excerpt(head, 0, valueBytesMax) });
+      part.push({ key, lease, createRevision, value: headOf(reader.valueOf(version)) });
       if (!slices.did(key.length)) continue;
       next = `${key}\0`;
       break;
@@ -137,7 +140,7 @@ async function findEtcdQueues(view: View, slices: Slices, queues: Queues): Promi
       after = lease;
       left -= 1;
       for (const key of view.state.leases.state(lease)?.keys ?? []) {
-        addEtcdQueue(queues, key, lease);
+        addEtcdQueue(view, queues, key, lease);
         left -= 1 + (key.length >>> 8);
         if (left <= 0) break;
         if (slices.did()) await slices.pause();
@@ -148,11 +151,17 @@ async function findEtcdQueues(view: View, slices: Slices, queues: Queues): Promi
 }
 
 /** Adds the queue of a key, if the key ends as etcd's clients end that of a waiter with this lease. */
-function addEtcdQueue(queues: Queues, key: string, lease: LeaseId): void {
+function addEtcdQueue(view: View, queues: Queues, key: string, lease: LeaseId): void {
   const suffix = etcdSuffixOf(lease);
   if (!key.endsWith(suffix) || parseShardKey(key) !== null) return;
   const name = key.slice(0, -suffix.length);
-  queues.set(`${name}\0etcd`, { ...etcdQueueOf(textBytes(name)), kind: 'etcd', name, clients: [] });
+  const queue = { ...etcdQueueOf(textBytes(name)), kind: 'etcd', name, clients: [] };
+  const { clients } = queues.getOrInsert(`${name}\0etcd`, queue);
+  const { reader } = view.state.keyChanges;
+  for (const version of reader.list({ from: key, end: `${key}\0` })) {
+    // The page describes a client without a value by its lease.
+    if (version) clients.push(headOf(reader.valueOf(version)) || formatLeaseId(lease));
+  }
 }
 
 async function locksOf({ load }: QueryDeps, request: NamesRequest, view: View) {

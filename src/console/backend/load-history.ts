@@ -1,6 +1,6 @@
 /**
  * Remembers the load of this server for the last hours, and at which time it had which revision.
- * The load of the cluster is put together from that of all servers when a page asks for it.
+ * It also remembers who was a member, so that cluster-load.ts can tell whose requests are missing.
  *
  * Invariant: it keeps at most `samplesMax` samples, which take less than a megabyte.
  */
@@ -8,7 +8,11 @@
 import { firstIndex } from '../../base/collections/search.ts';
 import { waitingMethods } from '../../base/metrics/activity.ts';
 import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/metrics/meters.ts';
-import type { LoadSample, RevisionTime } from '../../proto/generated/quorate/console/v1/console.ts';
+import type {
+  LoadSample,
+  MemberSpan,
+  RevisionTime,
+} from '../../proto/generated/quorate/console/v1/console.ts';
 
 /** The time between two samples, milliseconds. */
 export const sampleMillis = 5000;
@@ -18,6 +22,9 @@ const samplesMax = 4320;
 
 /** Most samples in an answer: about one for each three pixels of a plot. */
 const shownMax = 360;
+
+/** Most members in an answer, which must fit into a message between servers. */
+const spansMax = 1000;
 
 /** The state of a server at the moment of a sample, apart from its request metrics. */
 export interface Reading {
@@ -40,7 +47,6 @@ interface Totals extends Reading {
 }
 
 interface Sample extends LoadSample {
-  isPartial: boolean;
   readonly revision: number;
   /** Whether the revisions since the sample before were written in that time, and not only learned,
    * as after a start or a partition. */
@@ -56,8 +62,10 @@ export class LoadHistory {
   readonly #meters: Meters;
   readonly #samples: Sample[] = [];
   #last: Totals | null = null;
-  /** The time of the newest sample when each member was first seen, by member id. */
-  #members = new Map<number, number>();
+  /** When this server began to measure, monotonic milliseconds. */
+  #begunAt: number | null = null;
+  /** When each member was seen first, and when it was gone, in monotonic milliseconds, by its id. */
+  readonly #members = new Map<number, { name: string; from: number; to: number | null }>();
 
   constructor(meters: Meters) {
     this.#meters = meters;
@@ -72,6 +80,7 @@ export class LoadHistory {
   add(reading: Reading): void {
     const [last, now] = [this.#last, this.#totals(reading)];
     this.#last = now;
+    this.#begunAt ??= now.monotonicMillis;
     if (last === null) return;
     const seconds = (now.monotonicMillis - last.monotonicMillis) / 1000;
     // A server that was frozen has missed samples, and has yet to learn what was written meanwhile.
@@ -103,14 +112,27 @@ export class LoadHistory {
     this.#samples.splice(0, this.#samples.length - samplesMax);
   }
 
-  /** Notes who is a member now. A removed member is not asked for its samples any more, so those of
-   * its time become partial. Otherwise its requests would look as if they had never been made. */
-  noteMembers(ids: readonly number[]): void {
-    const gone = [...this.#members].flatMap(([id, since]) => (ids.includes(id) ? [] : since));
-    const from = Math.min(...gone);
-    for (const sample of this.#samples) sample.isPartial ||= sample.time >= from;
-    const newest = this.#samples.at(-1)?.time ?? 0;
-    this.#members = new Map(ids.map((id) => [id, this.#members.get(id) ?? newest]));
+  /** Notes who is a member. @param now monotonic milliseconds */
+  noteMembers(members: readonly { memberId: number; name: string }[], now: number): void {
+    const present = new Set(members.map(({ memberId }) => memberId));
+    for (const { memberId, name } of members) {
+      this.#members.getOrInsert(memberId, { name, from: now, to: null });
+    }
+    for (const [id, span] of this.#members) {
+      span.to = present.has(id) ? null : (span.to ?? now);
+      if (now - (span.to ?? now) > samplesMax * sampleMillis) this.#members.delete(id);
+    }
+  }
+
+  /** Whom this server has seen, and for how long it has measured.
+   * @param now monotonic milliseconds */
+  coverage(now: number): { members: MemberSpan[]; measuredMillis: number } {
+    const members = [...this.#members.values()].slice(-spansMax).map(({ name, from, to }) => ({
+      server: name,
+      fromAgo: now - from,
+      toAgo: to === null ? 0 : Math.max(1, now - to),
+    }));
+    return { members, measuredMillis: now - (this.#begunAt ?? now) };
   }
 
   /** The samples of the last `minutes`. Every `step` neighbours are merged into one sample, which
@@ -157,41 +179,6 @@ export class LoadHistory {
   }
 }
 
-/**
- * Combines the load of all servers, as far back as any of them remembers: adds their requests, and
- * takes the highest latency. Syncs, size and clock are those of the first server. Samples are
- * matched by their distance from the newest sample, because clocks may differ.
- * @param isAnyMissing whether a member has not answered
- */
-export function clusterLoad(
-  servers: readonly (readonly LoadSample[])[],
-  isAnyMissing: boolean,
-): readonly LoadSample[] {
-  const [own = []] = servers;
-  const longest = servers.reduce((best, one) => (one.length > best.length ? one : best), own);
-  const shift = own.length === 0 ? 0 : (own.at(-1)?.time ?? 0) - (longest.at(-1)?.time ?? 0);
-  return longest.map(({ time, entries }, at) => {
-    const all = servers.flatMap((samples) => samples.at(at - longest.length) ?? []);
-    const sample = own.at(at - longest.length) ?? { entries };
-    const isPartial =
-      isAnyMissing || all.length < servers.length || all.some((one) => one.isPartial);
-    const sum = (name: 'requests' | 'errors') => all.reduce((total, one) => total + one[name], 0);
-    const highest = (name: 'latency50' | 'latency99'): number | null => {
-      const values = all.flatMap((one) => one[name] ?? []);
-      return values.length === 0 ? null : Math.max(...values);
-    };
-    const latencies = { latency50: highest('latency50'), latency99: highest('latency99') };
-    return {
-      ...sample,
-      ...latencies,
-      requests: sum('requests'),
-      errors: sum('errors'),
-      time: time + shift,
-      isPartial,
-    };
-  });
-}
-
 /** Estimates a quantile from the counts of a histogram's buckets, as Prometheus does. Null: all
  * buckets are empty. */
 function quantile(counts: readonly number[], share: number): number | null {
@@ -226,6 +213,6 @@ function joined(samples: readonly LoadSample[]): LoadSample {
     sync50: of('sync50', mean),
     sync99: of('sync99', max),
     dataBytes,
-    isPartial: samples.some(({ isPartial }) => isPartial),
+    isPartial: false,
   };
 }

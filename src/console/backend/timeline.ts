@@ -4,8 +4,8 @@
  * values. The console merges the timelines of all members, because a server cannot see its own
  * death.
  *
- * Invariant: the timeline keeps at most `eventsMax` events of limited length. An event that repeats
- * is counted, so a flood of one event does not push out the others.
+ * Invariants: an event keeps its time, its place and its words, until it is the oldest of
+ * `eventsMax`. Only a flood is counted instead of listed, so that it does not push out the others.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -20,8 +20,16 @@ const eventsMax = 1000;
 
 const charsMax = 400;
 
-/** A new event counts as a repeat if an equal event is among this many of the newest. */
-const repeatsWithin = 4;
+/** A heading floods the timeline once `floodEvents` of the newest `floodWithin` events have it. */
+const floodEvents = 10;
+const floodWithin = 40;
+
+/** After a pause of this length, a flood is counted anew, milliseconds. */
+const floodPauseMillis = 10 * 60_000;
+
+/** The log messages about operators. Their order matters, so only an unbroken run of equal ones
+ * is counted, such as the steps of an import. */
+const ofOperators = /^an operator |^a request from the console /;
 
 /** The most bytes of events in the answer of one member. `answersBytesMax` is the limit for all
  * members together. A message between servers holds 256 KiB, and merging blocks the event loop. */
@@ -60,10 +68,9 @@ export class Timeline {
    * replica. */
   status: (() => ClusterStatus) | null = null;
   readonly #clock: Clock;
-  #events: TimelineEvent[] = [];
-  /** The texts of the events about a missing leader since this server's start. These events are
-   * removed when the server learns of its first leader. */
-  readonly #startTexts = new Set<string>();
+  readonly #events: TimelineEvent[] = [];
+  /** Whether the log has said that this server has known no leader since its start. */
+  #isSeeking = false;
   #leader = { name: '', term: 0 };
   /** The last term that a transfer has begun in which this server took part, on either side. */
   #handedTerm = 0;
@@ -141,11 +148,22 @@ export class Timeline {
       if (!fields['preVote'] && !this.#isPreCandidate) this.#handedTerm = Number(fields['term']);
       this.#isPreCandidate = fields['preVote'] === true;
     } else if (shown !== 'debug' && !routine.has(event)) {
-      const [text, detail] = describeEvent(event, fields);
-      const isOutage = 'lastLeader' in fields || /^no leader|^there is a leader again/.test(event);
-      if (isOutage && this.#leader.term === 0) this.#startTexts.add(shortened(text));
-      this.#add(shown, text, detail);
+      const [text, detail] = this.#describe(event, fields);
+      this.#add(shown, text, detail, { isOrdered: ofOperators.test(event) });
     }
+  }
+
+  /** A server that starts knows no leader, even if the cluster has one. It cannot tell that from an
+   * outage, so its events get headings that are true of both. */
+  #describe(event: string, fields: LogFields): readonly [string, string] {
+    const [text, detail] = describeEvent(event, fields);
+    if (fields['lastLeader'] === null) {
+      this.#isSeeking = true;
+      return ['This server has not found a leader since its start', `${text}. ${detail}`.trim()];
+    }
+    if (event !== 'there is a leader again' || !this.#isSeeking) return [text, detail];
+    this.#isSeeking = false;
+    return ['This server has found a leader', detail];
   }
 
   #roleChanged({ leader: name, term, hasLeader }: LogFields): void {
@@ -153,21 +171,19 @@ export class Timeline {
     if (hasLeader === true) this.#isPreCandidate = false;
     if (hasLeader !== true || term === former.term) return;
     this.#leader = { name: String(name), term: Number(term) };
-    // A server that starts knows no leader, even if the cluster has one. If the cluster really had
-    // none, the members that were running report that.
-    this.#events = this.#events.filter(({ text }) => !this.#startTexts.has(text));
-    this.#startTexts.clear();
     // The status is read after this turn of the event loop, because the replica logs in the middle
     // of a step.
     this.#clock.afterTurn(() => {
-      const why = former.term === 0 ? '' : ` ${this.#whyReplaced(former.name, name, term)}`;
-      this.#add(
-        'info',
-        `${name} is the leader`,
-        `It was elected for term ${term}.${why}`,
-        Number(term),
-      );
+      const why =
+        former.term === 0 ? this.#whenLearned(name) : this.#whyReplaced(former.name, name, term);
+      const detail = `It was elected for term ${term}. ${why}`.trim();
+      this.#add('info', `${name} is the leader`, detail, { term: Number(term) });
     });
+  }
+
+  /** The first leader of which a server learns may have been elected long before. */
+  #whenLearned(leader: unknown): string {
+    return this.status?.().self.name === leader ? '' : 'That may have been earlier.';
   }
 
   /** Only the former leader and the new one know whether there was a transfer. */
@@ -184,18 +200,26 @@ export class Timeline {
     return `${it} fell silent: it froze or was overloaded, or the network failed.`;
   }
 
-  #add(level: Level, whole: string, wholeDetail = '', term = 0): void {
-    const [text, detail] = [shortened(whole), shortened(wholeDetail)];
+  #add(level: Level, text: string, detail = '', { term = 0, isOrdered = false } = {}): void {
+    const time = this.#clock.wallMillis();
+    const words = { text: shortened(text), detail: shortened(detail) };
+    const event = { ...words, time, lastTime: time, level, count: 1, servers: [], term };
     const events = this.#events;
-    const at = events.findLastIndex((event) => event.text === text);
-    // Warnings and errors repeat even if their details differ, as those of rejected connections do.
-    // Info events need equal details, so that separate elections are not merged.
-    const isRepeat =
-      at >= Math.max(0, events.length - repeatsWithin) &&
-      (level !== 'info' || events[at]?.detail === detail);
-    const count = isRepeat ? (events.splice(at, 1)[0]?.count ?? 0) + 1 : 1;
-    events.push({ time: this.#clock.wallMillis(), level, text, detail, count, servers: [], term });
-    if (events.length > eventsMax) events.shift();
+    const at = term === 0 ? this.#floodOf(event, isOrdered) : -1;
+    const flood = events[at];
+    if (flood) events[at] = { ...flood, count: flood.count + 1, lastTime: time };
+    else if (events.push(event) > eventsMax) events.shift();
+  }
+
+  /** The position of the event that counts the flood to which `event` belongs; -1: there is none. */
+  #floodOf({ text, detail, time }: TimelineEvent, isOrdered: boolean): number {
+    const isAlike = (one: TimelineEvent): boolean =>
+      one.text === text && (!isOrdered || one.detail === detail);
+    const recent = this.#events.slice(-(isOrdered ? floodEvents : floodWithin));
+    const alike = recent.filter(isAlike);
+    const newest = alike.at(-1);
+    if (newest === undefined || alike.length < floodEvents) return -1;
+    return time - newest.lastTime < floodPauseMillis ? this.#events.lastIndexOf(newest) : -1;
   }
 }
 
@@ -211,7 +235,7 @@ export function clusterEvents(reports: readonly TimelineEvent[]): readonly Timel
   /** The position of the newest event of each kind. */
   const newest = new Map<string, number>();
   for (const report of reports.toSorted((a, b) => a.time - b.time)) {
-    const { time, level, text, detail, count, servers, term } = report;
+    const { time, lastTime, level, text, detail, count, servers, term } = report;
     // The details of an election or a failure depend on which server saw it, so they are not
     // compared.
     const kind = `${text}\n${term}\n${level === 'info' && term === 0 ? detail : ''}`;
@@ -230,6 +254,7 @@ export function clusterEvents(reports: readonly TimelineEvent[]): readonly Timel
         ...first,
         ...(term > 0 && isBetter && { detail }),
         count: Math.max(first.count, count),
+        lastTime: count > first.count ? lastTime : first.lastTime,
         servers: all,
       };
     } else newest.set(kind, events.push(report) - 1);

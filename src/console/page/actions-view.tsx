@@ -8,7 +8,7 @@ import { sizeText } from '../../base/text/units.ts';
 import { isAble } from '../../proto/client/fit-members.ts';
 import { type ClusterStatus, healthOf, type MemberStatus, roleOf } from './cluster-picture.tsx';
 import { Confirm, type Run } from './confirm.tsx';
-import { Answer, Badge, Card, download, Headline, Opens, ReadOnlyNote, Table } from './parts.tsx';
+import { Answer, Card, download, Headline, Health, Opens, ReadOnlyNote, Table } from './parts.tsx';
 import { PolicyForm } from './policy-form.tsx';
 import { call, type Failure, type ResponseOf, useLive } from './server.ts';
 import { counted, sentence } from './text.ts';
@@ -66,7 +66,7 @@ function Member({ member, status }: MemberProps): VNode {
     <tr>
       <th scope="row">{name}</th>
       <td>
-        <Badge {...healthOf(member)} />
+        <Health {...healthOf(member)} />
         <small>{role}</small>
       </td>
       <td>

@@ -13,9 +13,9 @@ import {
   type MemberStatus,
   roleOf,
 } from './cluster-picture.tsx';
-import { Answer, Badge, Card, Facts, Table, type Tone } from './parts.tsx';
+import { Answer, Card, Facts, Health, Table, type Tone } from './parts.tsx';
 import { href } from './route.ts';
-import { type Overview, type ResponseOf, useLive } from './server.ts';
+import { type Overview, outage, type ResponseOf, useLive, useShown } from './server.ts';
 import { duration, number, sentence } from './text.ts';
 import { Events } from './timeline-view.tsx';
 
@@ -111,16 +111,20 @@ export function ClusterPage(): VNode {
 function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
   const { status, dataBytes } = view;
   const { ageMillis = null } = status.backup ?? {};
+  const isKnown = useShown(outage) === null;
+  const unknown = `The page gets no news from ${status.self.name}. All below is from before that.`;
   return (
     <>
       <div class="headline" aria-live="polite">
         <h1>
-          <span class={`dot ${levelOf(status).tone}`} />
-          {sentence(status.verdict?.summary ?? '')}
+          <span class={`dot ${isKnown ? levelOf(status).tone : 'plain'}`} />
+          {isKnown
+            ? sentence(status.verdict?.summary ?? '')
+            : 'The state of the cluster is unknown.'}
         </h1>
-        <p>{activityOf(status, plan)}</p>
+        <p>{isKnown ? activityOf(status, plan) : unknown}</p>
       </div>
-      <Findings status={status} shows={(severity) => severity !== 'outage'} />
+      {isKnown && <Findings status={status} shows={(severity) => severity !== 'outage'} />}
       <div class="card figures">
         <Facts
           of={{
@@ -191,7 +195,7 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
       </th>
       <td>{roleOf(member, view.status)}</td>
       <td class="wrap">
-        <Badge {...healthOf(member)} />
+        <Health {...healthOf(member)} />
         <small>{why.filter(Boolean).join(', ')}</small>
       </td>
       <td class="number">

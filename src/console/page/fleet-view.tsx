@@ -5,7 +5,18 @@
 import type { VNode } from 'preact';
 import { textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import { whoOf } from './locks-view.tsx';
-import { Answer, Badge, Card, Empty, Headline, Now, Pages, SearchField, Table } from './parts.tsx';
+import {
+  Answer,
+  Badge,
+  Card,
+  Headline,
+  Health,
+  NoRows,
+  Now,
+  Pages,
+  SearchField,
+  Table,
+} from './parts.tsx';
 import { href, hrefWith, useRoute } from './route.ts';
 import { type ResponseOf, useLive } from './server.ts';
 import { counted, moment, number, runs, shown, shownName } from './text.ts';
@@ -49,7 +60,12 @@ function Members({ members, next }: Fleet): VNode {
   const heads = ['Name', 'Kind', 'State', 'Started', 'Tags'];
   return (
     <>
-      <Table label="List of programs" heads={heads} empty="There are no such programs.">
+      {members.length === 0 && (
+        <NoRows noun="programs" page="from">
+          No program runs.
+        </NoRows>
+      )}
+      <Table label="List of programs" heads={heads}>
         {members.map(({ name, server, user, health, startedAt, tags }) => (
           <tr key={name}>
             <th scope="row" class="mono">
@@ -61,9 +77,9 @@ function Members({ members, next }: Fleet): VNode {
               {server && user !== null && <small>user {shownName(utf8Text(user))}</small>}
             </td>
             <td>
-              <Badge tone={health === 'alive' ? 'good' : health === 'dead' ? 'bad' : 'plain'}>
+              <Health tone={health === 'alive' ? 'good' : health === 'dead' ? 'bad' : 'plain'}>
                 {health === 'left' ? 'stopped' : health}
-              </Badge>
+              </Health>
             </td>
             <td>{startedAt > 0 ? moment(startedAt) : '–'}</td>
             <td class="wrap mono">{shown(utf8Text(tags)) || '–'}</td>
@@ -75,13 +91,18 @@ function Members({ members, next }: Fleet): VNode {
   );
 }
 
-function Sets({ sets, next }: Shards): VNode {
+function Sets({ sets, next, others }: Shards): VNode {
   return (
     <>
-      {sets.length === 0 && next === null && <Empty>There are no such shards or entities.</Empty>}
+      {sets.length === 0 && (
+        <NoRows noun="shards" page="shards" hasMore={next !== null}>
+          No running program owns shards.
+        </NoRows>
+      )}
       {sets.map((one) => (
         <ShardSet key={one.name} {...one} />
       ))}
+      {others > 0 && <small>The search leaves out {counted(others, 'set')}.</small>}
       <Pages param="shards" next={next} noun="sets" />
     </>
   );
@@ -112,6 +133,9 @@ function ShardSet(set: Shards['sets'][number]): VNode {
             <th scope="row" class="mono">
               <a href={href('keys', { key: owner.key })}>{whoOf(owner)}</a>{' '}
               {owner.isLeaving && <Badge>leaving</Badge>}
+              {owner.isGuess && (
+                <small>This may be another program: its value does not name one.</small>
+              )}
             </th>
             <td class="number">{number(owner.shards.length)}</td>
             <td class="wrap">{runs(owner.shards.toSorted((a, b) => a - b)) || '–'}</td>

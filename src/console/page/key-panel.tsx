@@ -7,11 +7,11 @@ import { useEffect, useState } from 'preact/hooks';
 import { formatLeaseId } from '../../base/lease-id.ts';
 import { textBytes } from '../../base/text/byte-text.ts';
 import { sizeText } from '../../base/text/units.ts';
+import { Accordion, useOpened } from './accordion.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import { useDraft } from './drafts.tsx';
 import { leaseWarnings } from './lease-warnings.ts';
 import {
-  Accordion,
   Answer,
   Badge,
   Button,
@@ -33,16 +33,18 @@ import { Difference, Value } from './value-view.tsx';
 /** The history of a key: its name, and its versions, the newest first. */
 type Past = ResponseOf<'getVersions'> & { readonly name: string };
 
+type Written = Past['versions'][number];
+
 const absent = { value: '', modRevision: 0, createRevision: 0, version: 0, lease: '0' };
 
-/** Loads the version at index `at` of a key's history; the value is `absent` if there is no such
- * version, or it is a deletion. While another version loads, the previous value stays. */
-function useVersion({ name, versions, compactedRevision }: Past, at: number) {
+/** Loads a version of a key; the value is `absent` if there is no such version, or it is a
+ * deletion. While another version loads, the previous value stays. */
+function useVersion({ name, versions, compactedRevision }: Past, version?: Written) {
   const [loaded, setLoaded] = useState<Live<typeof absent>>({});
-  const version = versions[at];
+  const isNewest = version?.revision === versions[0]?.revision;
   // The newest version is read at revision 0, which means now, so that a compaction cannot fail the
   // read.
-  const revision = at === 0 ? 0 : Math.max(version?.revision ?? 0, compactedRevision);
+  const revision = isNewest ? 0 : Math.max(version?.revision ?? 0, compactedRevision);
   useEffect(() => {
     if (version?.bytes == null) return setLoaded({ value: absent });
     const stop = new AbortController();
@@ -83,7 +85,7 @@ function Key(past: Past): VNode {
       </>
     );
   };
-  const { value, error } = useVersion(past, 0);
+  const { value, error } = useVersion(past, past.versions[0]);
   // An error is shown beside the panel, not instead of it, because removing the panel would discard
   // an edit in progress.
   return (
@@ -139,7 +141,7 @@ function Stored(props: {
   };
   const saved = (value: string): void => {
     keep((newest) => unsavedOf(newest, value));
-    setUntouched(null);
+    setUntouched((newest) => newest && unsavedOf(newest, value));
   };
   const remove: Run = (signal) =>
     write(space, [{ key, value: null, expected: now.revision }], signal);
@@ -186,10 +188,12 @@ function TimeLeft({ lease }: { readonly lease: string }): VNode {
 }
 
 function History({ past, now }: { past: Past; now: Pair }): VNode {
-  const summary = ({ revision, bytes, written }: Past['versions'][number], at: number): VNode => (
+  const opened = useOpened(past.versions);
+  const [rows, newest] = [opened.data, past.versions[0]?.revision];
+  const summary = ({ revision, bytes, written }: Written): VNode => (
     <>
       <span>Revision {revision}</span>
-      {at === 0 && bytes !== null && <Badge tone="accent">current</Badge>}
+      {revision === newest && bytes !== null && <Badge tone="accent">current</Badge>}
       <small>
         {bytes === null ? 'deleted' : sizeText(bytes)} · {roughly(written)}
       </small>
@@ -198,8 +202,12 @@ function History({ past, now }: { past: Past; now: Pair }): VNode {
   return (
     <>
       <h3>History</h3>
-      <Accordion rows={past.versions} idOf={({ revision }) => revision} summary={summary}>
-        {(_, at) => <Version past={past} now={now} at={at} />}
+      <Accordion
+        {...{ opened, rows, summary }}
+        isBehind={rows[0]?.revision !== newest}
+        idOf={({ revision }) => revision}
+      >
+        {(version, at) => <Version {...{ past, now, version }} older={rows[at + 1]} />}
       </Accordion>
       {past.hasOlder && <p class="muted">Older versions are compacted, or not listed.</p>}
     </>
@@ -207,9 +215,12 @@ function History({ past, now }: { past: Past; now: Pair }): VNode {
 }
 
 /** Shows how one version of a key differs from the version before, with a button to restore it. */
-function Version({ past, now, at }: { past: Past; now: Pair; at: number }): VNode {
-  const [after, before] = [useVersion(past, at), useVersion(past, at + 1)];
-  const mayRestore = useMayWrite() && at > 0;
+function Version(props: { past: Past; now: Pair; version: Written; older: Written | undefined }) {
+  const { past, now, version, older } = props;
+  const [after, before] = [useVersion(past, version), useVersion(past, older)];
+  const mayRestore = useMayWrite() && version.revision !== past.versions[0]?.revision;
+  // A difference from nothing would say that this version has created the key.
+  const isFirstKnown = older === undefined && past.hasOlder;
   const details = ({ value, modRevision: revision, lease }: typeof absent): VNode => {
     const restore: Run = (signal) =>
       write('keys', [{ key: now.key, value, expected: now.revision }], signal);
@@ -222,7 +233,11 @@ function Version({ past, now, at }: { past: Past; now: Pair; at: number }): VNod
     );
     return (
       <>
-        <Answer to={before}>{(old) => <Difference before={old.value} after={value} />}</Answer>
+        {isFirstKnown ? (
+          <Value bytes={value} />
+        ) : (
+          <Answer to={before}>{(old) => <Difference before={old.value} after={value} />}</Answer>
+        )}
         {mayRestore && hasEnded && (
           <p class="note">
             This version had a lease, so it cannot be restored: the key would stay for ever.

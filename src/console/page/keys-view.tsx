@@ -42,7 +42,7 @@ export function KeysView(): VNode {
         {cluster && `${counted(cluster[space], noun)}.`} Changes appear as they happen.
       </Headline>
       <div class="toolbar">
-        <SearchField label="Search names and values" maxLength={80} />
+        <SearchField label="Search names and values" />
         {hasZnodes && <Choice label="Tree" options={titles} value={space} choose={choose} />}
         <BulkActions space={space} selection={selection} clear={clear} />
         {cluster?.mayWrite && (

@@ -6,7 +6,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
 import { sizeText } from '../../base/text/units.ts';
-import type { LoadSample } from '../../proto/generated/json/quorate/console/v1/console.ts';
+import type { LoadGap, LoadSample } from '../../proto/generated/json/quorate/console/v1/console.ts';
 import { Answer, Card, Choice, Empty, Headline, MissingServers } from './parts.tsx';
 import { go, useRoute } from './route.ts';
 import { useLive, useShown } from './server.ts';
@@ -62,13 +62,7 @@ export function LoadView(): VNode {
         <Choice label="Time range" options={ranges} value={minutes} choose={choose} />
       </div>
       <MissingServers of={load.value?.missing ?? []} />
-      {load.value?.samples.some(({ isPartial }) => isPartial) && (
-        <p class="note warn">
-          In the shaded time, the cluster may have had more load than is shown: a member’s
-          measurements are lost when it restarts or is removed.
-          {load.value.younger.length > 0 && ` Started since: ${load.value.younger.join(', ')}.`}
-        </p>
-      )}
+      <Gaps of={load.value?.gaps ?? []} />
       <Answer to={load}>
         {({ samples }) => (
           <div class="columns">
@@ -85,6 +79,25 @@ export function LoadView(): VNode {
         )}
       </Answer>
     </>
+  );
+}
+
+/** Why the measurements of a member are missing, by the `reason` of its gap. */
+const reasons: Readonly<Record<string, string>> = {
+  restarted: 'has restarted',
+  removed: 'was removed',
+  silent: 'does not answer',
+};
+
+/** Explains the shaded time. */
+function Gaps({ of: gaps }: { readonly of: readonly LoadGap[] }): VNode | null {
+  if (gaps.length === 0) return null;
+  const names = gaps.map(({ server, reason }) => `${server} ${reasons[reason]}`);
+  return (
+    <p class="note warn">
+      In the shaded time, the cluster may have had more load than is shown, because each member
+      keeps its own measurements: {[...new Set(names)].join(', ')}.
+    </p>
   );
 }
 

@@ -11,6 +11,7 @@ import {
   Badge,
   Card,
   Headline,
+  NoRows,
   Now,
   Opens,
   Pages,
@@ -55,13 +56,17 @@ export function LocksView(): VNode {
 }
 
 function Queues({ queues, isComplete, next }: Locks): VNode {
-  const { q, from } = useRoute().params;
-  const empty = q || from ? 'There are no such locks.' : 'No lock is held, and nobody campaigns.';
+  const hasZnodes = (useLive('getOverview').value?.znodes ?? 0) > 0;
   const heads = ['Name', 'State', 'Who', 'In the queue since', 'Token>', 'Lease'];
   if (useMayWrite()) heads.push('Action');
   return (
     <>
-      <Table label="Queues" heads={heads} empty={empty}>
+      {queues.length === 0 && (
+        <NoRows noun="locks" page="from" hasMore={!isComplete || next !== null}>
+          No lock is held, and nobody campaigns.
+        </NoRows>
+      )}
+      <Table label="Queues" heads={heads}>
         {queues.map((queue) => (
           <Queue key={`${queue.kind} ${queue.holders} ${queue.name}`} {...queue} />
         ))}
@@ -69,6 +74,12 @@ function Queues({ queues, isComplete, next }: Locks): VNode {
       <Pages param="from" next={next} noun="locks" />
       {!isComplete && (
         <p class="muted">There are too many to show all. Search the keys for a name.</p>
+      )}
+      {hasZnodes && (
+        <p class="muted">
+          The locks of ZooKeeper’s clients are not listed. They are{' '}
+          <a href={href('keys', { space: 'znodes' })}>znodes</a>.
+        </p>
       )}
     </>
   );
@@ -152,11 +163,12 @@ function Release({ name, holder }: { readonly name: string; readonly holder: Wai
   return <Opens dialog={dialog}>Release</Opens>;
 }
 
-function LeaseList({ leases, more }: Leases): VNode {
+function LeaseList({ leases, more, count }: Leases): VNode {
+  const empty = count > 0 ? 'All leases are on earlier pages.' : 'There are no leases.';
   const heads = ['Lease', 'Time left', 'Keys'];
   return (
     <>
-      <Table label="List of leases" heads={heads} empty="There are no leases.">
+      <Table label="List of leases" heads={heads} empty={empty}>
         {leases.map(({ lease, state }) => (
           <Lease key={lease} id={idOf(lease)} {...state} />
         ))}

@@ -15,7 +15,7 @@ import { FleetView } from './fleet-view.tsx';
 import { KeysView } from './keys-view.tsx';
 import { LoadView } from './load-view.tsx';
 import { LocksView } from './locks-view.tsx';
-import { Badge, Button, dialog, LastKnown, Problem } from './parts.tsx';
+import { Badge, Button, dialog, LastKnown, Problem, verbatim } from './parts.tsx';
 import { href, useRoute } from './route.ts';
 import {
   type Failure,
@@ -31,7 +31,7 @@ import {
   useLive,
   useShown,
 } from './server.ts';
-
+import { forgetWrites } from './stored.ts';
 import { StreamsView } from './streams-view.tsx';
 import { sentence } from './text.ts';
 import { ThemeButton } from './theme.tsx';
@@ -77,7 +77,7 @@ function Console(): VNode {
   const page = (
     <>
       <Sidebar current={title} cluster={cluster} isLive={failure === null} />
-      <main>
+      <main class={failure === null ? '' : 'last-known'}>
         <div class="banners">
           {failure === null && cluster && (
             <Findings status={cluster.status} shows={(severity) => severity === 'outage'} />
@@ -139,7 +139,7 @@ function SignIn({ needed }: { readonly needed: string }): VNode {
           <p>Authentication is on. The console needs a user with the role root.</p>
           <label class="field">
             User
-            <input name="name" autocomplete="username" defaultValue="root" required />
+            <input {...verbatim} name="name" autocomplete="username" defaultValue="root" required />
           </label>
           <label class="field">
             Password
@@ -229,6 +229,7 @@ function forget(): void {
   dialog.set(null);
   dropDrafts();
   dropNotices();
+  forgetWrites();
 }
 
 async function leave(): Promise<void> {

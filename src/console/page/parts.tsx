@@ -3,12 +3,19 @@
  */
 
 import type { ComponentChildren, ComponentProps, VNode } from 'preact';
-import { useState } from 'preact/hooks';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import type { MissingServer } from '../../proto/generated/json/quorate/v1/quorate.ts';
 import { go, hrefWith, type Params, useRoute } from './route.ts';
-import { type Failure, type Live, Shown, useIsCurrent, useLive } from './server.ts';
-import { sentence, textOf } from './text.ts';
+import {
+  type Failure,
+  type Live,
+  outage,
+  Shown,
+  useIsCurrent,
+  useLive,
+  useShown,
+} from './server.ts';
+import { sentence, shown, textOf } from './text.ts';
 
 /** The meaning that the colour of a badge or a dot conveys. */
 export type Tone = 'good' | 'warn' | 'bad' | 'plain' | 'accent';
@@ -77,6 +84,12 @@ export function Badge({ tone = 'plain', children }: Parent & { readonly tone?: T
   return <span class={`badge ${tone}`}>{children}</span>;
 }
 
+/** The badge of a member's health. While the page's server is gone, it speaks of the past. */
+export function Health({ tone, children: word }: { tone: Tone; children: string }): VNode {
+  const isKnown = useShown(outage) === null;
+  return isKnown ? <Badge tone={tone}>{word}</Badge> : <Badge>last known: {word}</Badge>;
+}
+
 /** A part of a view, with its title and its controls. */
 export function Card(
   props: Parent & { readonly title: string; readonly aside?: ComponentChildren },
@@ -95,6 +108,25 @@ export function Card(
 /** A message that is shown in place of a list without rows. */
 export function Empty({ children }: Parent): VNode {
   return <p class="empty">{children}</p>;
+}
+
+/**
+ * The message in place of a list without rows. It says that nothing exists only if the whole list
+ * was asked for and searched.
+ * @param props.children the sentence for that case
+ * @param props.page the URL parameter with the position of the list's page
+ * @param props.hasMore whether a part of the list was not searched
+ */
+export function NoRows(props: Parent & { noun: string; page: keyof Params; hasMore?: boolean }) {
+  const { noun, page, hasMore = false } = props;
+  const { params } = useRoute();
+  if (hasMore || params[page]) return <Empty>This page has no {noun}, but others may.</Empty>;
+  if (!params.q) return <Empty>{props.children}</Empty>;
+  return (
+    <Empty>
+      No {noun} match “{shown(params.q)}”. <a href={hrefWith({ q: '' })}>Show all</a>
+    </Empty>
+  );
 }
 
 /** Shows the message of an error as an alert. */
@@ -222,15 +254,15 @@ export function Choice<T extends string>(props: {
 
 /** A search field. Its text is kept in a URL parameter, `q` by default. Typing there returns the
  * view's lists to their first pages. */
-export function SearchField(props: { label: string; maxLength?: number; param?: keyof Params }) {
-  const { label, maxLength, param = 'q' } = props;
+export function SearchField(props: { label: string; param?: keyof Params }) {
+  const { label, param = 'q' } = props;
   const firstPages = param === 'q' ? { from: '', shards: '' } : {};
   return (
     <input
       type="search"
       aria-label={label}
       placeholder={label}
-      maxLength={maxLength}
+      {...verbatim}
       value={textOf(useRoute().params[param] ?? '') ?? ''}
       onInput={(event) =>
         go({ [param]: utf8Text(event.currentTarget.value), ...firstPages }, false)
@@ -258,53 +290,29 @@ export function Split(props: Parent & { noun: string; list: VNode; none: Params 
   );
 }
 
-/** A list in which one row can be open, to show its details. */
-export function Accordion<Row>(props: {
-  readonly rows: readonly Row[];
-  readonly idOf: (row: Row) => number;
-  readonly summary: (row: Row, at: number) => VNode;
-  readonly children: (row: Row, at: number) => VNode;
-}): VNode {
-  const [open, setOpen] = useState(0);
-  const item = (row: Row, at: number): VNode => {
-    const id = props.idOf(row);
-    const toggle = (): void => setOpen(open === id ? 0 : id);
-    return (
-      <li key={id}>
-        <Button class="directory" aria-expanded={open === id} onClick={toggle}>
-          {props.summary(row, at)}
-        </Button>
-        {open === id && props.children(row, at)}
-      </li>
-    );
-  };
-  return <ol class="history">{props.rows.map(item)}</ol>;
-}
+/** The attributes that keep a browser from correcting what is typed into a field. */
+export const verbatim = { spellcheck: false, autocapitalize: 'off', autocorrect: 'off' } as const;
 
-/**
- * A text field with its label.
- * @param props.rows if set, the field is a text area of this height
- */
+/** A text field with its label. Its text is used as it is, so it points out spaces at the ends. */
 export function Field(props: {
   readonly label: string;
   readonly value: string;
   readonly change: (value: string) => void;
-  readonly rows?: number;
 }): VNode {
-  const Input = props.rows === undefined ? 'input' : 'textarea';
+  const { label, value } = props;
   return (
-    // biome-ignore lint/a11y/noLabelWithoutControl: `Input` is one
-    <label class="field">
-      {props.label}
-      <Input
-        class="mono"
-        rows={props.rows}
-        spellcheck={false}
-        autocapitalize="off"
-        value={props.value}
-        onInput={(event: Event) => props.change((event.target as HTMLInputElement).value)}
-      />
-    </label>
+    <>
+      <label class="field">
+        {label}
+        <input
+          class="mono"
+          {...verbatim}
+          value={value}
+          onInput={(event) => props.change(event.currentTarget.value)}
+        />
+      </label>
+      {value !== value.trim() && <p class="note warn">This begins or ends with a space.</p>}
+    </>
   );
 }
 

@@ -2,15 +2,17 @@
  * The form for the membership policy.
  *
  * Invariant: it saves only the settings that the operator has changed, and none that someone else
- * has changed since.
+ * has changed since. Each field sets only its own setting.
  */
 
 import type { VNode } from 'preact';
+import { useLayoutEffect } from 'preact/hooks';
+import { formatPolicy, parsePolicy } from '../../cluster/membership/planner/policy.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { useDraft } from './drafts.tsx';
-import { Answer, Button, Opens, useMayWrite } from './parts.tsx';
+import { Answer, Button, Opens, Problem, useMayWrite, verbatim } from './parts.tsx';
 import { href } from './route.ts';
-import { call, useLive } from './server.ts';
+import { call, type ResponseOf, useLive } from './server.ts';
 
 /** What each setting of the membership policy means, by its name. Source:
  * docs/guides/operating.md. */
@@ -30,36 +32,80 @@ const meanings: Readonly<Record<string, string>> = {
   'container-ms': 'How long an empty container znode stays, in milliseconds',
 };
 
+type Setting = ResponseOf<'getPolicy'>['settings'][number];
+
 /** A setting as it is typed, and its value when the typing began. */
 interface Edit {
   readonly name: string;
   readonly base: string;
   readonly text: string;
+  /** The values that were sent since. Each may arrive late, and is no change by someone else. */
+  readonly sent: readonly string[];
+}
+
+/** What a field asks for, written as the cluster writes it, or else why it is invalid. */
+function wantedBy({ name, text }: Edit): { value: string; error?: string } {
+  const value = text.trim().replace(/\s*,\s*/g, ',') || 'default';
+  if (value === 'default') return { value };
+  const parsed = parsePolicy([`${name}=${value}`]);
+  if (!parsed.ok) return { value, error: parsed.errors.join('; ') };
+  return {
+    value: formatPolicy(parsed.entry)
+      .join()
+      .slice(name.length + 1),
+  };
+}
+
+function isSetTo({ value, from }: Setting, wanted: string): boolean {
+  return wanted === 'default' ? from === 'default' : value === wanted;
+}
+
+/** The edits as they stand now: after the operator's own save, an edit goes on from its value. */
+function rebased(edits: readonly Edit[], settings: readonly Setting[]): readonly Edit[] {
+  return edits.flatMap((edit) => {
+    const now = settings.find(({ name }) => name === edit.name);
+    if (!now || !edit.sent.some((value) => isSetTo(now, value))) return edit;
+    const isDone = edit.sent.at(-1) === wantedBy(edit).value && isSetTo(now, wantedBy(edit).value);
+    return isDone ? [] : { ...edit, base: now.value };
+  });
+}
+
+function useSettings(): readonly Setting[] {
+  return useLive('getPolicy').value?.settings ?? [];
 }
 
 /** The fields of the policy's settings, and the button that saves them. */
 export function PolicyForm(): VNode {
-  const policy = useLive('getPolicy');
+  const [policy, settings] = [useLive('getPolicy'), useSettings()];
   const [draft, keep] = useDraft<readonly Edit[]>(href('actions'), 'the policy');
-  const edits = draft ?? [];
+  const edits = rebased(draft ?? [], settings);
+  const keepAll = (all: readonly Edit[]): void => keep(all.length > 0 ? all : null);
+  useLayoutEffect(() => keepAll(edits), [policy]);
   const mayWrite = useMayWrite();
   const editOf = (name: string) => edits.find((one) => one.name === name);
   const type = (name: string, value: string, text: string): void => {
-    const base = editOf(name)?.base ?? value;
+    const { base, sent } = editOf(name) ?? { base: value, sent: [] };
     const all = edits.filter((one) => one.name !== name);
-    if (text !== base) all.push({ name, base, text });
-    keep(all.length > 0 ? all : null);
+    keepAll(text === base && sent.length === 0 ? all : [...all, { name, base, text, sent }]);
   };
   const changed = edits.filter(({ base, text }) => text.trim() !== base);
+  const errors = changed.flatMap((edit) => wantedBy(edit).error ?? []);
+  const sending = (): void =>
+    keep((newest) =>
+      newest.map((edit) => {
+        const going = changed.find(({ name }) => name === edit.name);
+        return going ? { ...edit, sent: [...edit.sent, wantedBy(going).value] } : edit;
+      }),
+    );
+  // The form may be out of sight when the answer comes, and its draft must end then too.
   const saved = (): void =>
     keep((newest) => {
-      const left = newest.flatMap((edit) => {
-        const sent = changed.find(({ name }) => name === edit.name)?.text;
-        return sent === edit.text ? [] : { ...edit, base: sent?.trim() ?? edit.base };
-      });
+      const left = newest.filter(
+        (edit) => !changed.some(({ name, text }) => name === edit.name && text === edit.text),
+      );
       return left.length > 0 ? left : null;
     });
-  const field = ({ name, value }: { name: string; value: string }): VNode => (
+  const field = ({ name, value }: Setting): VNode => (
     <label key={name}>
       <span>
         <span class="mono">{name}</span>
@@ -67,6 +113,7 @@ export function PolicyForm(): VNode {
       </span>
       <input
         class="mono"
+        {...verbatim}
         disabled={!mayWrite}
         placeholder="default"
         value={editOf(name)?.text ?? value}
@@ -76,13 +123,17 @@ export function PolicyForm(): VNode {
   );
   return (
     <>
-      <Answer to={policy}>
-        {({ settings }) => <div class="settings">{settings.map(field)}</div>}
-      </Answer>
+      <Answer to={policy}>{() => <div class="settings">{settings.map(field)}</div>}</Answer>
+      {errors.map((message) => (
+        <Problem key={message} error={{ message }} />
+      ))}
       <Overtaken edits={changed} />
       <div class="buttons">
-        {draft && <Button onClick={() => keep(null)}>Discard</Button>}
-        <Opens disabled={changed.length === 0} dialog={<Change edits={changed} done={saved} />}>
+        {edits.length > 0 && <Button onClick={() => keep(null)}>Discard</Button>}
+        <Opens
+          disabled={changed.length === 0 || errors.length > 0}
+          dialog={<Change edits={changed} sending={sending} saved={saved} />}
+        >
           Change the policy…
         </Opens>
       </div>
@@ -92,9 +143,10 @@ export function PolicyForm(): VNode {
 
 /** The settings that someone else has changed since they were edited here, with their new values. */
 function useOvertaken(edits: readonly Edit[]) {
-  const settings = useLive('getPolicy').value?.settings ?? [];
-  return settings.filter(({ name, value, from }) => {
-    return from !== 'ignored' && edits.some((one) => one.name === name && one.base !== value);
+  return useSettings().filter((now) => {
+    const edit = edits.find(({ name }) => name === now.name);
+    if (edit === undefined || now.from === 'ignored' || now.value === edit.base) return false;
+    return ![...edit.sent, wantedBy(edit).value].some((value) => isSetTo(now, value));
   });
 }
 
@@ -109,12 +161,13 @@ function Overtaken({ edits }: { readonly edits: readonly Edit[] }): VNode | null
   );
 }
 
-function Change({ edits, done }: { edits: readonly Edit[]; done(): void }): VNode {
-  const wanted = ({ text }: Edit): string => text.trim() || 'default';
+function Change(props: { edits: readonly Edit[]; sending(): void; saved(): void }): VNode {
+  const { edits } = props;
   const save: Run = async (signal) => {
-    const text = edits.map((edit) => `${edit.name}=${wanted(edit)}`).join(' ');
+    const text = edits.map((edit) => `${edit.name}=${wantedBy(edit).value}`).join(' ');
+    props.sending();
     const { message } = await call('setPolicy', { text }, signal);
-    done();
+    props.saved();
     return message;
   };
   const isReady = useOvertaken(edits).length === 0;
@@ -123,7 +176,7 @@ function Change({ edits, done }: { edits: readonly Edit[]; done(): void }): VNod
       {edits.map((edit) => (
         <p key={edit.name}>
           <code>{edit.name}</code> changes from <strong>{edit.base}</strong> to{' '}
-          <strong>{wanted(edit)}</strong>.<small>{meanings[edit.name]}</small>
+          <strong>{wantedBy(edit).value}</strong>.<small>{meanings[edit.name]}</small>
         </p>
       ))}
       <p>

@@ -135,6 +135,9 @@ const answers = new Map<string, Shown<Live<unknown>>>();
 let stream = new AbortController();
 let timer = 0;
 
+/** The timer that ends the wait for the server; null: the page waits for nothing. */
+let silence: number | null = null;
+
 /** A hook that subscribes to a query, and returns its newest response. */
 export function useLive<N extends NonNullable<Query['query']>['$case']>(
   name: N,
@@ -262,25 +265,23 @@ export async function follow(): Promise<void> {
   const own = new AbortController();
   stream = own;
   for (const [id, { listeners }] of answers) if (listeners.size === 0) answers.delete(id);
-  if (document.hidden) return;
+  if (document.hidden) return stopWaiting();
   // Beyond the server's limit, only the first six and the newest queries are subscribed. The
   // directories that were opened first keep their last response.
   const all = [...answers].filter((_, at) => at < 6 || at >= answers.size + 6 - followedMax);
   for (const [, left] of [...answers].slice(6, 6 + answers.size - all.length)) {
     left.set({ ...left.value, lag: 'This is not renewed, because too many directories are open.' });
   }
-  let silence = 0;
-  const keepWaiting = (): void => {
-    clearTimeout(silence);
-    silence = window.setTimeout(() => own.abort(), silentMillisMax);
-  };
+  // The wait goes on when the stream is opened anew, or a user who keeps clicking would never learn
+  // that the server hangs.
+  if (silence === null) keepWaiting();
   try {
-    keepWaiting();
     const queries = all.map(([id]) => JSON.parse(id));
     const response = await post('subscribe', JSON.stringify({ queries }), own.signal);
+    keepWaiting();
     outage.set(null);
     needed.set(null);
-    for await (const { at, result, isSlow } of updatesOf(response, keepWaiting)) {
+    for await (const { at, result, isSlow } of updatesOf(response)) {
       if (!result) continue;
       const value = received(result.value);
       const live = result.$case === 'error' ? { error: value as Failure } : { value };
@@ -291,13 +292,23 @@ export async function follow(): Promise<void> {
     if (stream === own) outage.set(failure);
     if (stream === own && failure.code === 'UNAUTHENTICATED') lockOut(failure.message);
   }
-  clearTimeout(silence);
+  if (stream === own) stopWaiting();
   if (stream === own && outage.value?.code !== 'UNAUTHENTICATED') followSoon(retryMillis);
+}
+
+function keepWaiting(): void {
+  stopWaiting();
+  silence = window.setTimeout(() => stream.abort(), silentMillisMax);
+}
+
+function stopWaiting(): void {
+  clearTimeout(silence ?? undefined);
+  silence = null;
 }
 
 /** Yields the updates of the event stream, one per line of JSON. An error at the end of the stream
  * counts as an empty update: the next request tells its reason. */
-async function* updatesOf({ body }: Response, keepWaiting: () => void): AsyncGenerator<Update> {
+async function* updatesOf({ body }: Response): AsyncGenerator<Update> {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {

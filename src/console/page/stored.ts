@@ -1,13 +1,13 @@
 /**
  * Reads and writes keys and znodes in the same way.
  *
- * Invariant: a write changes a key only if the key is still as the operator saw it. No write
- * takes a key's lease away.
+ * Invariant: a write changes a key only if the key is still as the operator saw it, or as their own
+ * write has left it since. No write takes a key's lease away.
  */
 
 import { textBytes } from '../../base/text/byte-text.ts';
 import { call, type Failure, type RequestOf } from './server.ts';
-import { shownName } from './text.ts';
+import { nounOf, shownName } from './text.ts';
 
 /** The two namespaces of a cluster: the key-value store, and ZooKeeper's znodes. */
 export type Space = 'keys' | 'znodes';
@@ -75,8 +75,47 @@ export async function* readAll(space: Space, keys: readonly string[], signal?: A
 
 const readsMax = 16;
 
+/** The newest changes of single keys that this page has sent. Each is noted before it is sent,
+ * because its effect may be seen before its answer, and also after a time-out. */
+let sent: readonly (Change & { readonly space: Space })[] = [];
+const sentMax = 20;
+
+/** Forgets the values that this page has written. */
+export function forgetWrites(): void {
+  sent = [];
+}
+
+/** Whether a write of this page has brought a key from the revision `seen` to what it is `now`. */
+export function isOwnWrite(space: Space, seen: number, now: Pair): boolean {
+  if (seen === 0 || now.revision <= seen) return false;
+  return sent.some(({ space: its, key, value, expected }) => {
+    return its === space && key === now.key && value === now.value && expected >= seen;
+  });
+}
+
 /** Makes all changes atomically, or none. Resolves with a line for the operator. */
-export async function write(space: Space, changes: readonly Change[], signal?: AbortSignal) {
+export async function write(
+  space: Space,
+  changes: readonly Change[],
+  signal?: AbortSignal,
+): Promise<string> {
+  const [one, other] = changes;
+  if (one === undefined || other !== undefined) return await writeOnce(space, changes, signal);
+  sent = [...sent.slice(1 - sentMax), { ...one, space }];
+  try {
+    return await writeOnce(space, changes, signal);
+  } catch (error) {
+    if (((error as Failure).code ?? 'CONFLICT') !== 'CONFLICT') throw error;
+    // The other write may be the operator's own, whose answer was late or lost.
+    const now = await read(space, one.key, signal);
+    if (now?.value === one.value)
+      return `nothing was changed: the ${nounOf(space)} is like this already`;
+    if (now === null || !isOwnWrite(space, one.expected, now)) throw error;
+    return await write(space, [{ ...one, expected: now.revision }], signal);
+  }
+}
+
+async function writeOnce(space: Space, changes: readonly Change[], signal?: AbortSignal) {
   if (space === 'znodes') return await editZnodes(changes, signal);
   // A key that is gone has the revision 0. It stops no deletion, which can so be repeated.
   const compares = changes.map(({ key, value, expected }) =>
@@ -93,9 +132,6 @@ export async function write(space: Space, changes: readonly Change[], signal?: A
     const which = changed ? `the key ${shownName(changed.key)}` : 'a key';
     throw new Error(`someone has changed ${which} meanwhile`);
   }
-  // The other write may be the operator's own, whose answer was lost.
-  const now = await read(space, one.key, signal);
-  if (now?.value === one.value) return 'nothing was changed: the key is like this already';
   if (one.expected === 0) throw new Error('this key exists already');
   throw new Error('this key has expired, or someone has changed it meanwhile');
 }

@@ -6,16 +6,20 @@ import type { VNode } from 'preact';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import { excerpt } from '../../base/text/excerpts.ts';
 import { sizeText } from '../../base/text/units.ts';
+import { failuresSuffix } from '../../proto/client/dead-letter-names.ts';
+import { Accordion, type Opened, useOpened } from './accordion.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import {
-  Accordion,
   Answer,
   Badge,
   Empty,
   Facts,
   Headline,
+  NoRows,
   Now,
   Opens,
+  Pages,
+  Problem,
   SearchField,
   Split,
   Table,
@@ -69,7 +73,11 @@ function StreamList(): VNode {
   const request = { prefix: textOf(q) ?? '', after: textOf(from) ?? '', limit: pageStreams };
   const list = ({ streams, more }: ResponseOf<'listStreams'>): VNode => (
     <>
-      {streams.length === 0 && <Empty>There are no such streams.</Empty>}
+      {streams.length === 0 && (
+        <NoRows noun="streams" page="from">
+          There are no streams.
+        </NoRows>
+      )}
       {streams.map(({ name, state }) => (
         <div key={name} class={`line ${utf8Text(name) === stream ? 'current' : ''}`}>
           <a class="name" href={href('streams', { q, from, stream: utf8Text(name) })}>
@@ -79,11 +87,11 @@ function StreamList(): VNode {
           <small>{number(state.nextSeq - state.firstSeq)}</small>
         </div>
       ))}
-      {more && (
-        <a class="line" href={hrefWith({ from: utf8Text(streams.at(-1)?.name ?? '') })}>
-          Next streams
-        </a>
-      )}
+      <Pages
+        param="from"
+        next={more ? utf8Text(streams.at(-1)?.name ?? '') : null}
+        noun="streams"
+      />
     </>
   );
   return (
@@ -116,11 +124,14 @@ function Stream({ stream }: { readonly stream: string }): VNode {
   const backwards = isTail || wanted >= nextSeq || (seq > 0 && seq >= firstSeq);
   const from = seq + after === 0 && time > 0 ? { sinceMillis: time } : { fromSeq, backwards };
   const records = useLive('read', { stream, ...from, limit: pageRecords, bytesMax: pageBytes });
+  const opened = useOpened(records, `${seq} ${after} ${time} ${state?.id}`);
   return (
     <>
       <div class="card-head">
         <h2 class="mono">{shown(utf8Text(stream))}</h2>
-        {isTail ? (
+        {isTail && opened.id !== null ? (
+          <Badge>paused while a record is open</Badge>
+        ) : isTail ? (
           <Now otherwise="the last known end">
             <Badge tone="good">following the end</Badge>
           </Now>
@@ -134,8 +145,13 @@ function Stream({ stream }: { readonly stream: string }): VNode {
         <input name="time" type="datetime-local" step={1} aria-label="Time" />
         <button type="submit">Jump</button>
       </form>
-      <Answer to={error ? { error } : records}>
-        {(value) => <RecordList stream={stream} {...value} />}
+      <Answer to={error ? { error } : opened.data}>
+        {(value) => (
+          <RecordList
+            {...{ stream, opened, ...value }}
+            isBehind={isTail && nextSeq > value.nextSeq}
+          />
+        )}
       </Answer>
     </>
   );
@@ -198,18 +214,10 @@ function About(props: State & { readonly stream: string }): VNode {
 }
 
 function Groups({ stream }: { readonly stream: string }): VNode {
-  const groups = useLive('listGroups', { stream }).value?.groups ?? [];
+  const { value: { groups = [] } = {}, error } = useLive('listGroups', { stream });
   const mayWrite = useMayWrite();
   const heads = ['Consumer group', 'Waiting>', 'In work>', 'Delayed>', 'Dead letters>'];
-  // Consumers may choose another stream for their dead letters, which the cluster does not know.
-  const prefix = `dead/${stream}/`;
-  const dead = useLive('listStreams', { prefix, limit: 1000 }).value?.streams ?? [];
-  const letters = (group: string): VNode | string => {
-    const { name, state } = dead.find((one) => one.name === prefix + group) ?? {};
-    if (!name || !state) return '–';
-    const count = number(state.nextSeq - state.firstSeq);
-    return <a href={href('streams', { stream: utf8Text(name) })}>{count}</a>;
-  };
+  if (error) return <Problem error={error} />;
   return (
     <Table label="Consumer groups" heads={mayWrite ? [...heads, 'Action'] : heads}>
       {groups.map(({ name, waiting, held, delayed, isPaused }) => (
@@ -220,7 +228,9 @@ function Groups({ stream }: { readonly stream: string }): VNode {
           <td class="number">{number(waiting)}</td>
           <td class="number">{number(held)}</td>
           <td class="number">{number(delayed)}</td>
-          <td class="number">{letters(name)}</td>
+          <td class="number">
+            <DeadLetters stream={stream} group={name} />
+          </td>
           {mayWrite && (
             <td>
               <PauseOrResume stream={stream} group={name} isPaused={isPaused} />
@@ -230,6 +240,22 @@ function Groups({ stream }: { readonly stream: string }): VNode {
       ))}
     </Table>
   );
+}
+
+/** Links to the streams that have a group's dead letters. A dash says that there are none. */
+function DeadLetters({ stream, group }: { stream: string; group: string }) {
+  const { value, error } = useLive('getDeadLetters', { stream });
+  if (value === undefined) return error ? <span title={error.message}>unknown</span> : '…';
+  const places = value.places.filter((one) => one.group === group);
+  if (places.length === 0) return value.isComplete ? '–' : 'none found, but too many to search';
+  return places.map(({ stream: name, count, hasMore }) => (
+    <div key={name}>
+      <a href={href('streams', { stream: utf8Text(name) })} title={shown(utf8Text(name))}>
+        {hasMore && 'at least '}
+        {number(count)}
+      </a>
+    </div>
+  ));
 }
 
 function PauseOrResume(props: { stream: string; group: string; isPaused: boolean }): VNode {
@@ -254,7 +280,7 @@ function PauseOrResume(props: { stream: string; group: string; isPaused: boolean
 /** Says why a record was given up, if it is a dead letter. Its consumer has appended the reason to
  * a second stream, in the same transaction. */
 function WhyDead({ stream, record }: { stream: string; record: Records['records'][number] }) {
-  const request = { stream: `${stream}.errors`, sinceMillis: record.timeMillis, limit: 200 };
+  const request = { stream: stream + failuresSuffix, sinceMillis: record.timeMillis, limit: 1000 };
   const found = useLive('read', request).value?.records.find((one) => one.index === record.index);
   const text = textOf(found?.data ?? '') ?? '';
   const { stream: queue, group, seq, deliveries, error } = Object(isJson(text) && JSON.parse(text));
@@ -271,8 +297,14 @@ function WhyDead({ stream, record }: { stream: string; record: Records['records'
   );
 }
 
-function RecordList({ stream, records, firstSeq, nextSeq }: Records & { stream: string }): VNode {
-  if (records.length === 0) return <Empty>There are no records here.</Empty>;
+function RecordList(
+  props: Records & { stream: string; opened: Opened<unknown>; isBehind: boolean },
+) {
+  const { stream, records, firstSeq, nextSeq, opened, isBehind } = props;
+  if (records.length === 0) {
+    const isEmpty = nextSeq === firstSeq;
+    return <Empty>{isEmpty ? 'The stream has no records.' : 'All its records are earlier.'}</Empty>;
+  }
   const numbers = records.map(({ seq }) => seq);
   const [first, last] = [Math.min(...numbers), Math.max(...numbers)];
   const summary = ({ seq, timeMillis, key, data }: Records['records'][number]): VNode => (
@@ -286,6 +318,7 @@ function RecordList({ stream, records, firstSeq, nextSeq }: Records & { stream: 
   return (
     <>
       <Accordion
+        {...{ opened, isBehind }}
         rows={records.toSorted((a, b) => b.seq - a.seq)}
         idOf={({ seq }) => seq}
         summary={summary}

@@ -44,10 +44,21 @@ export function TimelineView(): VNode {
 /** Lists the newest events of the timeline, merged with the changes of the membership. */
 export function Events(props: { limit: number; isShown?: (event: TimelineEvent) => boolean }) {
   const { limit, isShown = () => true } = props;
-  const changes = membershipEvents(useLive('history').value?.rows ?? []);
+  const history = useLive('history');
+  const changes = membershipEvents(history.value?.rows ?? []);
   const list = ({ events }: ResponseOf<'getTimeline'>): VNode => {
     const all = [...events, ...changes].sort((a, b) => a.time - b.time);
-    return <List events={all.slice(-limit).reverse().filter(isShown)} />;
+    return (
+      <>
+        <List events={all.slice(-limit).reverse().filter(isShown)} />
+        {history.error && (
+          <p class="note">Changes of members are not included: {history.error.message}.</p>
+        )}
+        {limit === eventsMax && all.length >= limit && (
+          <p class="note">Older events are only in the logs of the servers.</p>
+        )}
+      </>
+    );
   };
   return <Answer to={useLive('getTimeline', { limit })}>{list}</Answer>;
 }
@@ -56,12 +67,17 @@ function List({ events }: { readonly events: readonly TimelineEvent[] }): VNode 
   if (events.length === 0) return <Empty>There are no such events.</Empty>;
   return (
     <ol class="events">
-      {events.map(({ time, level, text, detail, count, servers }, at) => (
+      {events.map(({ time, lastTime, level, text, detail, count, servers }, at) => (
         <li key={events.length - at}>
           <time>{moment(time)}</time>
           <span class={`dot ${tones[level]}`} role="img" aria-label={level} />
           <div>
-            {text} {count > 1 && <Badge>{count} times</Badge>}
+            {text}{' '}
+            {count > 1 && (
+              <Badge>
+                {count} times{lastTime > 0 && `, until ${moment(lastTime)}`}
+              </Badge>
+            )}
             <small>
               {detail} {reporters(text, servers)}
             </small>
@@ -96,6 +112,7 @@ function membershipEvents(history: readonly HistoryRow[]): readonly TimelineEven
     if (text)
       events.push({
         time: row.timeMillis,
+        lastTime: row.timeMillis,
         level: 'info',
         text,
         detail,

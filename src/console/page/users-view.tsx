@@ -287,7 +287,7 @@ function AddUser(): VNode {
   const [user, setUser] = useState('');
   const [password, setPassword] = useState(newPassword);
   const [login, setLogin] = useState<'password' | 'certificate'>('password');
-  const value = { user: user.trim(), password: login === 'password' ? password : null };
+  const value = { user, password: login === 'password' ? password : null };
   const options = { password: 'Password', certificate: 'Only a certificate' };
   return (
     <Ask title="Add a user" $case="addUser" value={value} error={validatePassword(value.password)}>
@@ -337,7 +337,7 @@ function GrantRole({ user, others }: { user: string; others: readonly string[] }
 function AddRole(): VNode {
   const [role, setRole] = useState('');
   return (
-    <Ask title="Add a role" $case="addRole" value={role.trim()}>
+    <Ask title="Add a role" $case="addRole" value={role}>
       <Field label="Name" value={role} change={setRole} />
       <p>The role allows nothing until you grant it a permission.</p>
     </Ask>

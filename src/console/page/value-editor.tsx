@@ -1,7 +1,8 @@
 /**
  * Edits the value of a key or a znode, and creates them.
  *
- * Invariant: an edit is saved only over the version from which it began.
+ * Invariants: an edit is saved only over the version from which it began, or over the operator's
+ * own save. Pasted text keeps its bytes.
  */
 
 import type { VNode } from 'preact';
@@ -9,9 +10,9 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { mayDiscard } from './drafts.tsx';
-import { Button, Choice, Field, Opens, Problem } from './parts.tsx';
+import { Button, Choice, Field, Opens, Problem, verbatim } from './parts.tsx';
 import { href, useRoute } from './route.ts';
-import { type Pair, type Space, write } from './stored.ts';
+import { isOwnWrite, type Pair, type Space, write } from './stored.ts';
 import {
   fieldBytes,
   fieldText,
@@ -44,8 +45,6 @@ export interface Edit extends Typed {
   readonly base: Pair;
   /** The value of an earlier edit that another write has overtaken, to copy from. */
   readonly overtaken?: string;
-  /** The value that was saved while the operator typed on. The edit continues from that version. */
-  readonly saved?: string;
 }
 
 /** Begins an edit: as text, or in hex if a text field would change the bytes. */
@@ -55,7 +54,7 @@ export function editOf(base: Pair): Edit {
 
 /** What remains of an edit after `value` was saved; null: nothing was typed since. */
 export function unsavedOf(edit: Edit, value: string): Edit | null {
-  return bytesOf(edit) === value ? null : { ...edit, saved: value };
+  return bytesOf(edit) === value ? null : edit;
 }
 
 /** Whether an edit has anything that would be missed. */
@@ -76,11 +75,58 @@ function bytesOf({ format, text, lineEnd }: Typed): string | null {
   return digits.replace(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)));
 }
 
+/**
+ * The value after `inserted` was put into a text field, where it ends at `end`. The field has turned
+ * its line ends into line feeds, so they are taken from the original.
+ */
+function withInserted(typed: Typed, inserted: string, end: number): Typed {
+  const start = end - inserted.replaceAll('\r\n', '\n').length;
+  if (typed.format === 'hex' || typed.text.slice(start, end) !== inserted.replace(/\r\n?/g, '\n'))
+    return typed;
+  const around = (text: string): string => fieldBytes(text, typed.lineEnd);
+  const bytes =
+    around(typed.text.slice(0, start)) + utf8Text(inserted) + around(typed.text.slice(end));
+  if (bytes === bytesOf(typed)) return typed;
+  return typedOf(bytes, isPlainText(bytes) ? 'text' : 'hex');
+}
+
+/** A hook that returns the handlers of a value's text field. */
+function useTyping(typed: Typed, change: (typed: Typed) => void) {
+  /** The text that the browser is about to insert, with its own line ends. */
+  const original = useRef<string | null>(null);
+  const note = (data: DataTransfer | null): void => {
+    original.current = data?.getData('text/plain') ?? null;
+  };
+  return {
+    onPaste: (event: ClipboardEvent) => note(event.clipboardData),
+    onDrop: (event: DragEvent) => note(event.dataTransfer),
+    onBeforeInput: ({ data, inputType }: InputEvent): void => {
+      if (!/Paste|Drop/.test(inputType)) original.current = data?.includes('\r') ? data : null;
+    },
+    onInput: (event: Event): void => {
+      const field = event.currentTarget as HTMLTextAreaElement;
+      const { value: text, selectionEnd: end } = field;
+      const [plain, inserted] = [{ ...typed, text }, original.current];
+      const next = inserted === null ? plain : withInserted(plain, inserted, end);
+      if (next.text !== text) {
+        // A new text would move the cursor to its end.
+        const after = text.slice(end).split('\n').length - 1;
+        const signs = next.lineEnd === null && typed.lineEnd === '\r\n' ? after : 0;
+        const cursor = next.text.length - (text.length - end) - signs;
+        field.value = next.text;
+        field.setSelectionRange(cursor, cursor);
+      }
+      change(next);
+    },
+  };
+}
+
 /** The field for a value, with the choice of text or hex. Both show the same bytes. */
 function ValueField(props: { typed: Typed; rows: number; change(typed: Typed): void }): VNode {
   const { typed, rows, change } = props;
   const [refused, refuse] = useState<string | null>(null);
   const bytes = bytesOf(typed);
+  const typing = useTyping(typed, change);
   const choose = (format: Typed['format']): void => {
     if (bytes === null) return;
     if (format === 'hex' || isPlainText(bytes)) change(typedOf(bytes, format));
@@ -94,12 +140,11 @@ function ValueField(props: { typed: Typed; rows: number; change(typed: Typed): v
       <textarea
         class="mono"
         rows={rows}
-        spellcheck={false}
-        autocapitalize="off"
+        {...verbatim}
         aria-label={typed.format === 'text' ? 'Value' : 'Value in hex'}
         aria-invalid={bytes === null}
         value={typed.text}
-        onInput={(event) => change({ ...typed, text: event.currentTarget.value })}
+        {...typing}
       />
       {typed.format === 'text' && typed.lineEnd !== '\n' && (
         <small>{typed.lineEnd ? windowsNote : mixedNote}</small>
@@ -121,12 +166,14 @@ export function ValueEditor(props: {
   saved(value: string): void;
 }): VNode {
   const { space, now, change } = props;
-  const { saved, ...rest } = props.edit;
-  const edit = saved === now.value && now.revision > 0 ? { ...rest, base: now } : props.edit;
+  const isSaved = isOwnWrite(space, props.edit.base.revision, now);
+  const edit = isSaved ? { ...props.edit, base: now } : props.edit;
   const { base } = edit;
   const editor = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => editor.current?.querySelector('textarea')?.focus(), []);
   const value = bytesOf(edit);
+  // A save whose answer never came ends the edit as well.
+  useLayoutEffect(() => void (isSaved && props.saved(now.value)), [now.revision]);
   const save: Run = async (signal) => {
     const line = await write(space, [{ key: base.key, value, expected: base.revision }], signal);
     props.saved(value ?? '');
@@ -143,7 +190,7 @@ export function ValueEditor(props: {
   };
   return (
     <div class="editor" ref={editor}>
-      {isOvertaken && <Overtaken {...props} />}
+      {isOvertaken && <Overtaken {...props} edit={edit} />}
       <ValueField typed={edit} rows={14} change={(typed) => change({ ...edit, ...typed })} />
       <div class="buttons">
         <Button onClick={cancel}>Cancel</Button>
@@ -202,7 +249,6 @@ export function NewKey({ space, near }: { space: Space; near: string }): VNode {
   return (
     <Confirm title={`New ${nounOf(space)}`} verb="Create" run={create} after={open} {...state}>
       <Field label="Name" value={name} change={setName} />
-      {name !== name.trim() && <p class="note warn">The name begins or ends with a space.</p>}
       <ValueField typed={typed} rows={8} change={setTyped} />
       <p class="muted">
         If it exists already, nothing is written.

@@ -25,7 +25,7 @@ const views = {
   actions: 'dead-after',
   users: 'Add a role',
   top: 'Disconnect…',
-  fleet: 'There are no such shards',
+  fleet: 'No running program owns shards',
 };
 
 /** Imports, searches, edits and deletes a key, and opens every other view. */

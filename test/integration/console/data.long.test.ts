@@ -8,52 +8,15 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Browser, Page } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
-import { type Requirement, testWith } from '../../requirements.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
-import { ConsoleStage } from '../../support/console/console-stage.ts';
 import { etcd, etcdctl, RealEtcd } from '../../support/etcd/real-etcd.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';
-import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.ts';
+import { findingsOf } from './browser.ts';
+import { client, type Hands, holdBack, page, stage, stored, visit } from './shared-page.ts';
 
-const faults: string[] = [];
-let browser: Browser | undefined;
-let stage: ConsoleStage | undefined;
-let client: Client;
-let page: Page;
-
-testWith(browserProgram).before(async () => {
-  [browser, stage] = await Promise.all([startBrowser(), ConsoleStage.start({ console: 'write' })]);
-  ({ client } = stage);
-  page = await openPage(browser, `http://${stage.address}/`, faults);
-  page.setDefaultTimeout(20_000);
-});
-test.after(async () => {
-  await browser?.close();
-  await stage?.[Symbol.asyncDispose]();
-});
-
-type Hands = ReturnType<typeof handsOn>;
-
-/** A test that begins with a fresh page. */
-function visit(name: string, body: (hands: Hands) => Promise<void>, ...needs: Requirement[]): void {
-  testWith(browserProgram, ...needs)(name, async () => {
-    await page.unrouteAll();
-    await page.goto('about:blank');
-    await page.goto(`http://${stage?.address}/#/keys`);
-    await body(handsOn(page));
-    assert.equal(faults.splice(0), []);
-  });
-}
-
-const stored = async (key: string) => {
-  const found = await client.get(key);
-  return found && String(Buffer.from(found.value));
-};
 const count = async (prefix: string) => (await client.range({ prefix })).count;
 const names = (prefix: string, length: number) =>
   Array.from({ length }, (_, at) => `${prefix}${1000 + at}`);
@@ -417,13 +380,6 @@ visit('Top finds a prefix without a slash', async (hands) => {
   await Promise.all(names('session:', 3000).map((key) => client.get(key)));
   await page.getByText('session:', { exact: true }).first().waitFor();
 });
-
-/** Holds the page's calls of a method back, until the returned function is called. */
-async function holdBack(method: string): Promise<() => void> {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  await page.route(`**/${method}`, (route) => promise.then(() => route.continue()));
-  return resolve;
-}
 
 visit('an export and a copy have the values from when they are confirmed', async (hands) => {
   const { agree, button, sees } = hands;

@@ -101,7 +101,8 @@ test('after a restart, old writes have no time, and the load has a gap', async (
   await servers.start(own());
   await page.goto(await link());
   await hands.open('load');
-  await hands.sees(/more load than is shown.*server2/);
+  await hands.sees(/more load than is shown.*server2 has restarted/);
+  assert.is(await page.getByText(/server[14] has restarted/).count(), 0);
   await hands.open('keys?key=old');
   await hands.sees('time unknown');
 });
@@ -155,6 +156,9 @@ test('when the server hangs, an action ends, and a sign-out clears every window'
     await button('Cancel').click();
     await dialog.waitFor({ state: 'detached' });
     await sees('It was cancelled. The change may have been made');
+    await open('cluster');
+    await sees('The state of the cluster is unknown');
+    await hands.row('server2').getByText('last known').waitFor();
     await handsOn(second).button('Sign out').click();
     for (const one of [page, second]) {
       await handsOn(one).sees('You are signed out.');
@@ -170,6 +174,20 @@ test('when the server hangs, an action ends, and a sign-out clears every window'
   const headers = { 'content-type': 'application/json', 'x-console-session': ticket };
   const request = { method: 'POST', headers, body: '{"stale":true}' };
   assert.is((await fetch(`http://${own().address}/console/Search`, request)).status, 401);
+});
+
+test('an outage stays in the timeline after its end, though its witness had restarted', async () => {
+  const { open, sees } = hands;
+  await servers.byName('server4').kill();
+  await own().kill();
+  await servers.start(own());
+  await page.goto(await link());
+  await open('timeline');
+  await sees('voters reachable: no writes until');
+  await servers.start(servers.byName('server1'));
+  await sees('server2 has found a leader');
+  await sees(/server\d is the leader/);
+  await sees(/server2 has not found a leader since its start.*no writes until/);
 });
 
 test.run();

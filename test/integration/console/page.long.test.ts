@@ -5,7 +5,7 @@
 
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import { createServer } from 'node:http';
+import { createServer, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import { gzipSync } from 'node:zlib';
@@ -29,7 +29,7 @@ const soak = soakWith(browserProgram);
 
 let browser: Browser;
 testWithBrowser.before(async () => {
-  browser = await startBrowser(['--host-resolver-rules=MAP evil.example 127.0.0.1']);
+  browser = await startBrowser(['--host-resolver-rules=MAP *.example 127.0.0.1']);
 });
 test.after(() => browser?.close());
 
@@ -72,7 +72,7 @@ testWithBrowser('a stream is deleted after a query', async () => {
   const page = await openPage(browser, `http://${stage.address}/#/streams?stream=orders`, []);
   await page.getByRole('button', { name: 'Delete stream' }).click();
   await page.getByRole('dialog').locator('[type=submit]').click();
-  await page.getByText('There are no such streams').waitFor();
+  await page.getByText('There are no streams').waitFor();
   assert.is(await client.deleteStream('orders').catch(({ code }) => code), 'NOT_FOUND');
 });
 
@@ -129,6 +129,35 @@ testWithBrowser('over TLS, a password signs in, and typed input outlasts the nex
     assert.equal(faults, []);
   }),
 );
+
+testWithBrowser('through a proxy, a link signs in, and changes arrive', async () => {
+  const secret = newSecretText();
+  await using stage = await ConsoleStage.start({ secret, allowHost: ['console.example'] });
+  const proxy = createServer((request, response) => {
+    const headers = { ...request.headers, 'x-forwarded-for': '192.0.2.7' };
+    const url = `http://${stage.address}${request.url}`;
+    const passed = httpRequest(url, { method: request.method, headers }, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
+    });
+    request.pipe(passed.on('error', () => response.destroy()));
+    response.on('close', () => passed.destroy());
+  }).listen(0, '127.0.0.1');
+  using _ = { [Symbol.dispose]: () => proxy.close().closeAllConnections() };
+  await once(proxy, 'listening');
+  const origin = `http://console.example:${(proxy.address() as AddressInfo).port}`;
+  const faults: string[] = [];
+  const page = await openPage(browser, origin, faults);
+  const { open, sees } = handsOn(page);
+  await sees('This cluster has a secret');
+  await using client = await connect({ targets: [stage.address], secret });
+  await page.goto(`${origin}/${new URL(await client.consoleLink()).hash}`);
+  await sees('server1 leads');
+  await open('keys');
+  await sees('There are no keys');
+  await client.put('behind the proxy', '');
+  await sees('behind the proxy');
+  assert.equal(faults, []);
+});
 
 soak('another page can neither read, write, frame nor rebind the console', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });

@@ -7,7 +7,8 @@ import * as assert from 'uvu/assert';
 import { Meters } from '../../../src/base/metrics/meters.ts';
 import { nodeClock } from '../../../src/base/node-clock.ts';
 import { textBytes } from '../../../src/base/text/byte-text.ts';
-import { clusterLoad, LoadHistory } from '../../../src/console/backend/load-history.ts';
+import { clusterLoad } from '../../../src/console/backend/cluster-load.ts';
+import { LoadHistory } from '../../../src/console/backend/load-history.ts';
 import type { ResponseOf } from '../../../src/console/page/server.ts';
 import type { Change, Space } from '../../../src/console/page/stored.ts';
 import type { Locks_Queue } from '../../../src/proto/generated/quorate/console/v1/console.ts';
@@ -242,8 +243,15 @@ test('the load of the cluster has the requests of all servers, also of younger o
       isPartial: false,
     }));
   const servers = [samplesOf([0, 0, 0], null), samplesOf([9, 10, 20, 30], 4), samplesOf([1], 7)];
+  // Servers of 0.3.0 answer with their samples alone.
+  const answers = servers.map((samples, at) => ({
+    samples,
+    server: `s${at}`,
+    members: [],
+    measuredMillis: 0,
+  }));
   assert.equal(
-    clusterLoad(servers, false).map((one) => [
+    clusterLoad(answers, [], 1).samples.map((one) => [
       one.time,
       one.requests,
       one.errors,

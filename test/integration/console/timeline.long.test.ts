@@ -135,7 +135,7 @@ test('fields become words with their units, or are left out', () => {
     [
       'an operator uses the console',
       { request: 'set voters=3', from: '::1' },
-      'An operator asked to set voters=3|Their address is ::1.',
+      'An operator asked to set voters=3|They used the console of this server, from ::1.',
     ],
     ['mDNS finds nobody', { code: 'ENETUNREACH' }, 'mDNS finds nobody|'],
   ];
@@ -160,11 +160,12 @@ test('the timeline is limited, counts a flood, and notes the disks of others', (
     timeline.events.map(({ text, detail, count }) => `${text}|${detail}|${count}`),
     [
       'The disk is full|Free some space.|1',
-      'A server was rejected|It calls itself s4999.|5000',
+      ...Array.from({ length: 9 }, (_, n) => `A server was rejected|It calls itself s${n}.|1`),
+      'A server was rejected|It calls itself s9.|4991',
       'The disk of b is slow||1',
     ],
   );
-  for (let n = 0; n < 5000; n++) log.info({ reason: n }, 'something');
+  for (let n = 0; n < 5000; n++) log.info({}, `the event ${n}`);
   assert.is(timeline.events.length, 1000);
 });
 
@@ -261,20 +262,39 @@ test('an election has the reason of a server that knows it, whoever reports firs
   );
 });
 
-test("a server's search for the leader at its start is no outage, but a later one is", () => {
+test('the end of an outage erases nothing, also if its only witness had restarted', () => {
   const { logOf, merged } = cluster();
   const outage = (lastLeader: string | null, term: number): void => {
     const log = logOf('c', term);
     log.warn({ lastLeader }, '1 of 3 voters reachable: no writes until a or b answers');
-    log.info({}, 'no leader; looking for the other members');
-    assert.match(merged().join(), 'no writes until');
     log.info({ leader: 'a', afterMillis: 1600 }, 'there is a leader again');
     log.debug({ leader: 'a', term, hasLeader: true }, 'role changed');
   };
   outage(null, 2);
-  assert.equal(merged(), ['2 a is the leader|c']);
   outage('a', 3);
-  assert.is(merged().length, 5);
+  assert.equal(merged(), [
+    '2 c has not found a leader since its start|c',
+    '2 c has found a leader|c',
+    '2 a is the leader|c',
+    '3 1 of 3 voters reachable: no writes until a or b answers|c',
+    '3 There is a leader again|c',
+    '3 a is the leader|c',
+  ]);
+});
+
+test('actions and changes of state keep their order and their number, at whichever server', () => {
+  const { logOf, merged } = cluster();
+  const steps = Array.from({ length: 30 }, (_, at) => [at < 27 ? 'a' : 'b', 2 + (at % 2)] as const);
+  for (const [at, [server, value]] of steps.entries()) {
+    const fields = { request: `set catching-up=${value}`, from: '::1' };
+    logOf(server, at).info(fields, 'an operator uses the console');
+  }
+  const states = ['member is unhealthy', 'member is healthy again', 'member is unhealthy'];
+  for (const [at, event] of states.entries()) logOf('a', 40 + at).warn({ member: 'c' }, event);
+  assert.equal(merged(), [
+    ...steps.map(([server, n], at) => `${at} An operator asked to set catching-up=${n}|${server}`),
+    ...['40 c is unhealthy|a', '41 c is healthy again|a', '42 c is unhealthy|a'],
+  ]);
 });
 
 test('the report of a member has its newest events, and fits into a message', () => {

@@ -7,9 +7,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../../src/base/log.ts';
 import { Meters } from '../../../src/base/metrics/meters.ts';
+import { clusterLoad } from '../../../src/console/backend/cluster-load.ts';
 import { oldBecause } from '../../../src/console/backend/console-methods.ts';
 import { EventStreams, type Reader } from '../../../src/console/backend/event-streams.ts';
-import { clusterLoad, LoadHistory } from '../../../src/console/backend/load-history.ts';
+import { LoadHistory } from '../../../src/console/backend/load-history.ts';
 import { findingOf } from '../../../src/proto/client/verdict.ts';
 import type { Update } from '../../../src/proto/generated/quorate/console/v1/console.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
@@ -43,17 +44,35 @@ test('an action ends the pause of a slow query, also while that query runs', asy
   assert.is(runs.length, 3);
 });
 
-test('the load is partial for the time of a member that was removed', () => {
-  const history = new LoadHistory(new Meters(new FakeClock()));
-  for (const [at, ids] of [[1], [1], [1, 2], [1, 2], [1], [1], [1]].entries()) {
-    const times = { time: at * 5000, monotonicMillis: at * 5000 };
-    history.add({ ...times, revision: 0, appliedIndex: 0, dataBytes: null, isCurrent: true });
-    history.noteMembers(ids);
-  }
-  const partial = (step: number) =>
-    clusterLoad([history.recent(1, step)], false).map(({ isPartial }) => Number(isPartial));
-  assert.equal(partial(1), [0, 1, 1, 1, 0, 0]);
-  assert.equal(partial(2), [1, 1, 0]);
+/** The load as `a` shows it after a minute. For each other server, the seconds at which it became a
+ * member, began to measure, and was removed. */
+function loadWith(others: Readonly<Record<string, readonly number[]>>, step = 1): string {
+  const all = Object.entries({ a: [0, 0], ...others });
+  const answerOf = (server: string, begun: number) => {
+    const history = new LoadHistory(new Meters(new FakeClock()));
+    for (let seconds = begun; seconds <= 60; seconds += 5) {
+      const times = { time: seconds * 1000, monotonicMillis: seconds * 1000 };
+      history.add({ ...times, revision: 0, appliedIndex: 0, dataBytes: null, isCurrent: true });
+      const members = all.flatMap(([name, [joined = 0, , removed = 99]], memberId) =>
+        joined <= seconds && seconds < removed ? { name, memberId } : [],
+      );
+      history.noteMembers(members, seconds * 1000);
+    }
+    return { server, samples: history.recent(15, step), ...history.coverage(60_000) };
+  };
+  const answers = all.flatMap(([name, [, begun = 0, removed]]) =>
+    removed === undefined ? answerOf(name, begun) : [],
+  );
+  const { samples, gaps } = clusterLoad(answers, [], step);
+  const names = gaps.map(({ server, reason }) => ` ${server} ${reason}`);
+  return samples.map(({ isPartial }) => Number(isPartial)).join('') + names.join('');
+}
+
+test('the load is partial only for the time of a member that has lost it, and names it', () => {
+  assert.is(loadWith({ late: [30, 31], founder: [0, 2] }), '000000000000');
+  assert.is(loadWith({ b: [20, 40] }), '000011111000 b restarted');
+  assert.is(loadWith({ b: [20, 20, 40] }), '000011111000 b removed');
+  assert.is(loadWith({ b: [20, 20, 40], c: [50, 50] }, 2), '001110 b removed');
 });
 
 test('locks are not current while a leader can commit nothing', () => {
