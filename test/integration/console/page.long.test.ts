@@ -29,7 +29,7 @@ const soak = soakWith(browserProgram);
 
 let browser: Browser;
 testWithBrowser.before(async () => {
-  browser = await startBrowser(['--host-resolver-rules=MAP *.example 127.0.0.1']);
+  browser = await startBrowser(['--host-resolver-rules=MAP evil.example 127.0.0.1']);
 });
 test.after(() => browser?.close());
 
@@ -132,7 +132,7 @@ testWithBrowser('over TLS, a password signs in, and typed input outlasts the nex
 
 testWithBrowser('through a proxy, a link signs in, and changes arrive', async () => {
   const secret = newSecretText();
-  await using stage = await ConsoleStage.start({ secret, allowHost: ['console.example'] });
+  await using stage = await ConsoleStage.start({ secret, allowHost: ['console.localhost'] });
   const proxy = createServer((request, response) => {
     const headers = { ...request.headers, 'x-forwarded-for': '192.0.2.7' };
     const url = `http://${stage.address}${request.url}`;
@@ -144,7 +144,7 @@ testWithBrowser('through a proxy, a link signs in, and changes arrive', async ()
   }).listen(0, '127.0.0.1');
   using _ = { [Symbol.dispose]: () => proxy.close().closeAllConnections() };
   await once(proxy, 'listening');
-  const origin = `http://console.example:${(proxy.address() as AddressInfo).port}`;
+  const origin = `http://console.localhost:${(proxy.address() as AddressInfo).port}`;
   const faults: string[] = [];
   const page = await openPage(browser, origin, faults);
   const { open, sees } = handsOn(page);
