@@ -293,13 +293,16 @@ export function Split(props: Parent & { noun: string; list: VNode; none: Params 
 /** The attributes that keep a browser from correcting what is typed into a field. */
 export const verbatim = { spellcheck: false, autocapitalize: 'off', autocorrect: 'off' } as const;
 
-/** A text field with its label. Its text is used as it is, so it points out spaces at the ends. */
+/** A text field with its label. It says what becomes of spaces at the ends of its text. */
 export function Field(props: {
   readonly label: string;
   readonly value: string;
   readonly change: (value: string) => void;
+  /** Whether the text is used without these spaces. @default false */
+  readonly isTrimmed?: boolean;
 }): VNode {
   const { label, value } = props;
+  const fate = props.isTrimmed ? 'left out' : 'kept';
   return (
     <>
       <label class="field">
@@ -311,7 +314,7 @@ export function Field(props: {
           onInput={(event) => props.change(event.currentTarget.value)}
         />
       </label>
-      {value !== value.trim() && <p class="note warn">This begins or ends with a space.</p>}
+      {value !== value.trim() && <p class="note warn">This begins or ends with a space, which is {fate}.</p>}
     </>
   );
 }

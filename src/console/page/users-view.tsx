@@ -287,11 +287,11 @@ function AddUser(): VNode {
   const [user, setUser] = useState('');
   const [password, setPassword] = useState(newPassword);
   const [login, setLogin] = useState<'password' | 'certificate'>('password');
-  const value = { user, password: login === 'password' ? password : null };
+  const value = { user: user.trim(), password: login === 'password' ? password : null };
   const options = { password: 'Password', certificate: 'Only a certificate' };
   return (
     <Ask title="Add a user" $case="addUser" value={value} error={validatePassword(value.password)}>
-      <Field label="Name" value={user} change={setUser} />
+      <Field label="Name" value={user} change={setUser} isTrimmed />
       <Choice label="Login" options={options} value={login} choose={setLogin} />
       {login === 'password' ? (
         <Password value={password} change={setPassword} />
@@ -337,8 +337,8 @@ function GrantRole({ user, others }: { user: string; others: readonly string[] }
 function AddRole(): VNode {
   const [role, setRole] = useState('');
   return (
-    <Ask title="Add a role" $case="addRole" value={role}>
-      <Field label="Name" value={role} change={setRole} />
+    <Ask title="Add a role" $case="addRole" value={role.trim()}>
+      <Field label="Name" value={role} change={setRole} isTrimmed />
       <p>The role allows nothing until you grant it a permission.</p>
     </Ask>
   );

@@ -76,8 +76,8 @@ function bytesOf({ format, text, lineEnd }: Typed): string | null {
 }
 
 /**
- * The value after `inserted` was put into a text field, where it ends at `end`. The field has turned
- * its line ends into line feeds, so they are taken from the original.
+ * The value after `inserted` was put into a text field, where it ends at `end`. The field has
+ * turned its line ends into line feeds, so they are taken from the original.
  */
 function withInserted(typed: Typed, inserted: string, end: number): Typed {
   const start = end - inserted.replaceAll('\r\n', '\n').length;

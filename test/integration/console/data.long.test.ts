@@ -255,7 +255,7 @@ visit(
       ['77', 'server1'],
     );
     await open('timeline');
-    await sees(/^An operator asked to set leader-servers=server1 Their/);
+    await sees(/^An operator asked to set leader-servers=server1 They/);
     await sees('The request to set leader-servers=server1, nobody has failed');
   },
 );

@@ -158,7 +158,7 @@ test('when the server hangs, an action ends, and a sign-out clears every window'
     await sees('It was cancelled. The change may have been made');
     await open('cluster');
     await sees('The state of the cluster is unknown');
-    await hands.row('server2').getByText('last known').waitFor();
+    await sees('last known: alive');
     await handsOn(second).button('Sign out').click();
     for (const one of [page, second]) {
       await handsOn(one).sees('You are signed out.');
@@ -176,7 +176,7 @@ test('when the server hangs, an action ends, and a sign-out clears every window'
   assert.is((await fetch(`http://${own().address}/console/Search`, request)).status, 401);
 });
 
-test('an outage stays in the timeline after its end, though its witness had restarted', async () => {
+test('an outage stays in the timeline after its end, though its witness restarted', async () => {
   const { open, sees } = hands;
   await servers.byName('server4').kill();
   await own().kill();
