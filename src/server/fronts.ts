@@ -17,6 +17,7 @@ import type { Log } from '../base/log.ts';
 import type { Meters } from '../base/metrics/meters.ts';
 import type { Usage } from '../base/metrics/usage.ts';
 import { nodeClock } from '../base/node-clock.ts';
+import type { LocalServer } from '../client/options.ts';
 import type { BackupFile, SaveBackup } from '../console/backend/backups.ts';
 import { ConsoleFront, type ConsoleFrontDeps } from '../console/backend/console-front.ts';
 import type { PageFile } from '../console/backend/responses.ts';
@@ -26,6 +27,7 @@ import { streamsFitting } from '../transport/libp2p/transport-options.ts';
 import { staysOnThisHost } from '../transport/network/socket-path.ts';
 import { nodeLogins } from './auth/node-logins.ts';
 import type { Security } from './auth/security.ts';
+import { ConsoleLibrary } from './console-library.ts';
 import type { ServerConfig } from './settings/config.ts';
 import { apisOf, hostNamesOf, metricsTlsOf, usesTls } from './settings/http-settings.ts';
 import { memoryBudget, memoryUsages } from './settings/memory-budget.ts';
@@ -42,6 +44,8 @@ export interface FrontsDeps {
   /** Writes this server's copy of the data to a backup file. */
   readonly saveBackup: (file: string, signal: AbortSignal) => Promise<unknown>;
   readonly waiting: ConsoleFrontDeps['waiting'];
+  /** This server, as a client in its process sees it. */
+  readonly local: () => LocalServer;
   readonly clusterName: () => string;
   readonly store: () => StoreFile | null;
 }
@@ -73,6 +77,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     files: pageFiles,
     backup: (...task) => temporaryBackup(deps, ...task),
     waiting: deps.waiting,
+    library: new ConsoleLibrary(clock, deps.local),
   });
   const fitting = streamsFitting(sockets, batchDefaults.operatorsMax);
   const clientsMax = Math.min(batchDefaults.clientsMax, fitting.clients);

@@ -139,7 +139,9 @@ export async function startServer(
   const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
   const shared = { log, security, meters, timeline, sockets, usages, waiting, saveBackup: save };
   const store = () => directory.store;
-  const fronts = createFronts(config, { ...shared, store, clusterName: () => status().cluster });
+  const clusterName = () => status().cluster;
+  const local = (): InnerServer => serverOf(supervisor, runDeps, stop);
+  const fronts = createFronts(config, { ...shared, store, clusterName, local });
   const othersTimes = () => supervisor.run.othersBackupTimes();
   const backups = await continuousBackups(config, { log, status, othersTimes }, ownServer);
   const reports = {

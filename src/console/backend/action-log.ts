@@ -9,7 +9,7 @@ import type { Log } from '../../base/log.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 
-type Names = Readonly<Record<'name' | 'stream' | 'group' | 'text' | 'address', string>>;
+type Names = Readonly<Record<'name' | 'stream' | 'group' | 'text' | 'address' | 'set', string>>;
 
 const counted = ({ length }: readonly unknown[], noun: string): string =>
   length === 1 ? `a ${noun}` : `${length} ${noun}s`;
@@ -23,6 +23,10 @@ export const actions = {
   PauseGroup: ({ stream, group }: Names) => `pause the group ${group} of ${stream}`,
   ResumeGroup: ({ stream, group }: Names) => `resume the group ${group} of ${stream}`,
   ReleaseLock: ({ token }: v1.Fence) => `release the lock with the token ${token}`,
+  CancelEntity: ({ set }: Names) => `cancel what an entity of ${set} runs`,
+  RingEntity: ({ set }: Names) => `ring an entity of ${set}`,
+  ReloadEntity: ({ set }: Names) => `reload an entity of ${set}`,
+  DeleteEntity: ({ set }: Names) => `delete an entity of ${set}`,
   TransferLeader: ({ name }: Names) => `make ${name || 'another server'} the leader`,
   RemoveMember: ({ name }: Names) => `remove ${name}`,
   Drain: ({ name }: Names) => `drain ${name}`,
@@ -67,10 +71,9 @@ export function logged(method: UnaryMethod, action: string, log: Log): UnaryMeth
       log.warn({ action, request, from, error }, 'a request from the console has failed');
     const [fail, reply] = [call.fail.bind(call), call.reply.bind(call)];
     call.fail = (error) => {
-      // The errors about keys and znodes may quote their names.
-      failed(
-        /^(?:Txn|EditZnodes)$/.test(action) ? `the error is ${error.cause?.code}` : error.message,
-      );
+      // The errors about keys, znodes and entities may quote their names.
+      const isPrivate = /^(?:Txn|EditZnodes|\w+Entity)$/.test(action);
+      failed(isPrivate ? `the error is ${error.cause?.code}` : error.message);
       fail(error);
     };
     call.reply = (response) => {

@@ -42,6 +42,7 @@ import { actions, logged } from './action-log.ts';
 import { Backups, type SaveBackup } from './backups.ts';
 import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.ts';
 import { deadLetterQueries } from './dead-letter-queries.ts';
+import { entityQueries, type Library } from './entity-queries.ts';
 import { EventStreams } from './event-streams.ts';
 import { fleetQueries } from './fleet-queries.ts';
 import { leaseQueries } from './lease-queries.ts';
@@ -62,7 +63,7 @@ const sessionMillis = 12 * 3_600_000;
  */
 export const calls = {
   anyone: ['SignIn', 'SignOut', 'LogIn'],
-  read: ['Subscribe', 'Get', 'GetZnode', 'Search'],
+  read: ['Subscribe', 'Get', 'GetZnode', 'Search', 'GetDecoded'],
   write: Object.keys(actions),
 };
 
@@ -82,6 +83,7 @@ export interface ConsoleFrontDeps extends FrontDeps {
   /** The files of the page, by path. */
   readonly files: () => Promise<ReadonlyMap<string, PageFile>>;
   readonly backup: SaveBackup;
+  readonly library: Library;
   /** The servers that have told this one that they wait for the cluster's secret. */
   readonly waiting: () => readonly WaitingServer[];
 }
@@ -138,6 +140,7 @@ export class ConsoleFront implements Front {
     this.#service = null;
     this.#timer?.cancel();
     this.#backups.discard();
+    this.#deps.library.close();
   }
 
   /**
@@ -292,13 +295,14 @@ export class ConsoleFront implements Front {
   /** Builds the console's own gRPC service. Only the console serves these methods, so no other
    * client reaches them. */
   #serviceOf(authorizer: Authorizer, gateway: JsonGatewayDeps): Service {
-    const { clock, log, mode } = this.#deps;
-    const deps = { authorizer, clock, log, load: this.#load, mayWrite: mode === 'write' };
+    const { clock, log, library, mode } = this.#deps;
+    const deps = { authorizer, clock, log, library, load: this.#load, mayWrite: mode === 'write' };
     const guard = { authorizer, protocol: 'console', errorOf: grpcError, malformed } as const;
     return serviceOf(guard, ConsoleDefinition, {
       ...consoleMethods(deps, this.#ask as MemberCalls),
       ...leaseQueries(deps),
       ...fleetQueries(deps),
+      ...entityQueries(deps),
       ...deadLetterQueries(deps),
       signIn: {
         rule: 'anyone',

@@ -23,6 +23,7 @@ import type {
 import type { ReplicaApi } from '../../replica/api.ts';
 import { authReport } from '../../state/commands/auth-commands.ts';
 import { clusterLoad } from './cluster-load.ts';
+import type { Library } from './entity-queries.ts';
 import { type LoadHistory, stepFor } from './load-history.ts';
 import { clusterEvents } from './timeline.ts';
 
@@ -32,6 +33,7 @@ export type ConsoleMethods = Partial<Handlers<ConsoleDefinition>>;
 /** The dependencies of the handlers of the console's queries. */
 export interface QueryDeps extends BrowsingDeps {
   readonly load: LoadHistory;
+  readonly library: Library;
   readonly mayWrite: boolean;
 }
 

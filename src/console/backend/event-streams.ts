@@ -47,6 +47,11 @@ const pauseMillis: Readonly<Record<string, number>> = {
   getLoad: 4000,
 };
 
+/** A query about entities reads through a client, and may read much. It pauses for this many times
+ * as long as it took, and at least for `entitiesPauseMillis`. */
+const entitiesPauseFactor = 5;
+const entitiesPauseMillis = 1000;
+
 /** The queries whose responses may change at any time. All other queries are repeated only when the
  * applied state or the load has changed (`EventStreamsDeps.stamp`). */
 const timed: ReadonlySet<string> = new Set([
@@ -55,6 +60,8 @@ const timed: ReadonlySet<string> = new Set([
   'plan',
   'getBackupProgress',
   'getFleet',
+  'getEntities',
+  'getEntity',
   'getLease',
   'getLeases',
   'top',
@@ -185,7 +192,10 @@ export class EventStreams {
       call.isClosed = true;
       const now = clock.monotonicMillis();
       const rest = /Locks|Shards|DeadLetters/.test(name) ? (now - begunAt) * locksPauseFactor : 0;
-      live.pausedUntil = now + (pauseMillis[name] ?? Math.min(rest, locksPauseMillisMax));
+      const pause = name.startsWith('getEntit')
+        ? Math.max(entitiesPauseMillis, (now - begunAt) * entitiesPauseFactor)
+        : Math.min(rest, locksPauseMillisMax);
+      live.pausedUntil = now + (pauseMillis[name] ?? pause);
       const isSlow = rest > pauseMillisMax;
       live.stamp = this.#send(live, { at: live.at, result, isSlow }) ? itsStamp : null;
       if (live.isOvertaken) this.#renew(live);

@@ -1,5 +1,6 @@
 /**
- * Answers the console's queries about the programs of the fleet, and the shards that they own.
+ * Answers the console's queries about the programs of the fleet, the shards that they own, and the
+ * sets of entities.
  *
  * Invariant: a set of shards is never divided between two pages.
  */
@@ -19,6 +20,7 @@ import { tagsText } from '../../proto/client/tags.ts';
 import type { NamesRequest, Shards_Set } from '../../proto/generated/quorate/console/v1/console.ts';
 import type { Writable } from '../../proto/protobuf.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
+import { withClient } from './entity-queries.ts';
 import { keysIn, searchedMax } from './lease-queries.ts';
 
 /** A page of shards ends with the set in which it has listed this many keys. */
@@ -34,6 +36,20 @@ export function fleetQueries(deps: QueryDeps) {
       const isSearch = request.text.length > 0;
       const members = isSearch ? await membersOf(request, view, call, deps.authorizer) : [];
       return await shardsOf(request, view, members);
+    }),
+    getEntitySets: browsing(deps, 'root', async (request: NamesRequest, view, call) => {
+      const all = await withClient(deps.library, (client) => client.entitySets());
+      const isSearch = request.text.length > 0;
+      const members = isSearch ? await membersOf(request, view, call, deps.authorizer) : [];
+      const matching = new Set(members.flatMap(({ name, isMatch }) => (isMatch ? name : [])));
+      const find = finderOf(nameOf(request.text));
+      const sets = all
+        .map((set) => ({ ...set, hosts: set.hosts.map(({ name }) => name) }))
+        .filter(({ name, hosts }) => {
+          const words = [name, ...hosts].join('\n');
+          return find(utf8Text(words)) >= 0 || hosts.some((host) => matching.has(host));
+        });
+      return { sets, others: all.length - sets.length };
     }),
   } satisfies ConsoleMethods;
 }

@@ -17,7 +17,7 @@ import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.ts';
 import { formatKeyLine } from '../../proto/client/key-lines.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import type { Selection } from './key-tree.tsx';
-import { leasedText, leaseWarnings } from './lease-warnings.ts';
+import { entityWarnings, leasedText, leaseWarnings } from './lease-warnings.ts';
 import { Answer, Button, dialog, download, Field, useMayWrite, Warnings } from './parts.tsx';
 import type { Failure, Live } from './server.ts';
 import { type Pair, readAll, type Space, search, write, writeNew } from './stored.ts';
@@ -135,6 +135,14 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
       )}
       {leased > 0 && <p class="note">This skips {leasedText(space, leased)}.</p>}
       {!isWriting && <Warnings of={leaseWarnings(space, job, pairs)} />}
+      {job !== 'Export' && (
+        <Warnings
+          of={entityWarnings(
+            space,
+            pairs.map(({ key }) => renamed(key)),
+          )}
+        />
+      )}
       <Answer to={loaded}>
         {() => (
           <pre>

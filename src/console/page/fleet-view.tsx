@@ -4,6 +4,8 @@
 
 import type { VNode } from 'preact';
 import { textBytes, utf8Text } from '../../base/text/byte-text.ts';
+import { EntitySets, EntitySetView } from './entities-view.tsx';
+import { entitiesPrefix } from './entity-keys.ts';
 import { whoOf } from './locks-view.tsx';
 import {
   Answer,
@@ -19,19 +21,21 @@ import {
 } from './parts.tsx';
 import { href, hrefWith, useRoute } from './route.ts';
 import { type ResponseOf, useLive } from './server.ts';
-import { counted, moment, number, runs, shown, shownName } from './text.ts';
+import { counted, moment, number, runs, shown, shownName, textOf } from './text.ts';
 
 type Fleet = ResponseOf<'getFleet'>;
 type Shards = ResponseOf<'getShards'>;
-
-/** The shards of a set of entities have its name with this prefix. */
-const entitiesPrefix = 'entities/';
 
 /** The link that narrows the view to one program. */
 const only = (name: string): string => hrefWith({ q: name, from: '', shards: '' });
 
 /** The console's view of programs, shards and entities. */
 export function FleetView(): VNode {
+  const { set } = useRoute().params;
+  return set ? <EntitySetView set={textOf(set) ?? ''} /> : <Overview />;
+}
+
+function Overview(): VNode {
   const { q = '', from = '', shards: set = '', key = '' } = useRoute().params;
   const text = textBytes(q);
   const fleet = useLive('getFleet', { text, from: textBytes(from) });
@@ -43,13 +47,13 @@ export function FleetView(): VNode {
       <div class="toolbar">
         <SearchField label="Program, tag, owner or set" />
       </div>
+      <Card title="Sets of entities">
+        <EntitySets />
+      </Card>
       <Card title="Programs and servers" aside={count}>
         <Answer to={fleet}>{(page) => <Members {...page} />}</Answer>
       </Card>
-      <Card
-        title="Shards and entities"
-        aside={<SearchField label="Find a key or an entity’s id" param="key" />}
-      >
+      <Card title="Shards" aside={<SearchField label="Find a key or an entity’s id" param="key" />}>
         <Answer to={shards}>{(page) => <Sets {...page} />}</Answer>
       </Card>
     </>
@@ -124,7 +128,12 @@ function ShardSet(set: Shards['sets'][number]): VNode {
       {keyShard !== null && (
         <p class="note">
           “{shown(key)}” belongs to shard {keyShard}, which{' '}
-          {keyOwner ? `${whoOf(keyOwner)} owns` : 'has no owner'}.
+          {keyOwner ? `${whoOf(keyOwner)} owns` : 'has no owner'}.{' '}
+          {hasEntities && (
+            <a href={href('fleet', { set: name.slice(entitiesPrefix.length), id: key })}>
+              Show this entity
+            </a>
+          )}
         </p>
       )}
       <Table label={`Owners of ${shown(name)}`} heads={['Owner', 'Count>', 'Shards']}>

@@ -9,8 +9,10 @@ import { textBytes } from '../../base/text/byte-text.ts';
 import { sizeText } from '../../base/text/units.ts';
 import { Accordion, useOpened } from './accordion.tsx';
 import { Confirm, type Run } from './confirm.tsx';
+import { KeyDifference, KeyValue } from './decoded-value.tsx';
 import { useDraft } from './drafts.tsx';
-import { leaseWarnings } from './lease-warnings.ts';
+import { entityHref, entityOf } from './entity-keys.ts';
+import { entityWarnings, leaseWarnings } from './lease-warnings.ts';
 import {
   Answer,
   Badge,
@@ -26,9 +28,8 @@ import {
 import { href } from './route.ts';
 import { call, type Live, type ResponseOf, useLive } from './server.ts';
 import { type Pair, type Space, write } from './stored.ts';
-import { duration, nounOf, roughly, shownName } from './text.ts';
+import { duration, nounOf, roughly, shownName, shownText } from './text.ts';
 import { type Edit, editOf, isChanged, unsavedOf, ValueEditor } from './value-editor.tsx';
-import { Difference, Value } from './value-view.tsx';
 
 /** The history of a key: its name, and its versions, the newest first. */
 type Past = ResponseOf<'getVersions'> & { readonly name: string };
@@ -154,8 +155,11 @@ function Stored(props: {
           : 'It cannot be undone.'}
       </p>
       <Warnings of={leaseWarnings(space, 'Delete', [now])} />
+      <Warnings of={entityWarnings(space, [key])} />
     </Confirm>
   );
+  const { set, id = '' } = entityOf(key) ?? {};
+  const entity = set ? <a href={entityHref(set, id)}>{shownText(`${id} of ${set}`)}</a> : null;
   const left = lease === '0' ? null : <TimeLeft lease={lease} />;
   return (
     <>
@@ -168,9 +172,12 @@ function Stored(props: {
           </div>
         )}
       </div>
-      {facts && <Facts of={{ ...facts, Size: sizeText(now.value.length), Lease: left }} />}
+      {facts && (
+        <Facts of={{ ...facts, Size: sizeText(now.value.length), Lease: left, Entity: entity }} />
+      )}
       {edit && <ValueEditor {...{ space, now, edit, change, saved }} />}
-      {!edit && (facts ? <Value bytes={now.value} /> : <Empty>{props.children}</Empty>)}
+      {!edit &&
+        (facts ? <KeyValue name={key} bytes={now.value} /> : <Empty>{props.children}</Empty>)}
     </>
   );
 }
@@ -228,15 +235,18 @@ function Version(props: { past: Past; now: Pair; version: Written; older: Writte
     const confirm = (
       <Confirm title={`Restore revision ${revision}?`} verb="Restore" run={restore}>
         <p>The old value is written as a new revision. This changes:</p>
-        <Difference before={now.value} after={value} />
+        <KeyDifference name={now.key} before={now.value} after={value} />
+        <Warnings of={entityWarnings('keys', [now.key])} />
       </Confirm>
     );
     return (
       <>
         {isFirstKnown ? (
-          <Value bytes={value} />
+          <KeyValue name={now.key} bytes={value} />
         ) : (
-          <Answer to={before}>{(old) => <Difference before={old.value} after={value} />}</Answer>
+          <Answer to={before}>
+            {(old) => <KeyDifference name={now.key} before={old.value} after={value} />}
+          </Answer>
         )}
         {mayRestore && hasEnded && (
           <p class="note">

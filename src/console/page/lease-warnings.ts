@@ -1,7 +1,9 @@
 /**
- * Tells what an operator must know before keys with a lease are exported or deleted.
+ * Tells what an operator must know before they change keys that programs depend on: those with a
+ * lease, and those of entities.
  */
 
+import { isEntityKey } from './entity-keys.ts';
 import { counted, shownName } from './text.ts';
 
 /** A key or a znode with its lease in decimal; `0`: none. */
@@ -20,6 +22,18 @@ export function leasedText(space: string, count: number): string {
   return space === 'keys'
     ? `${counted(count, 'key')} with a lease`
     : counted(count, 'ephemeral znode');
+}
+
+/** The sentence for any dialog that writes or deletes these keys, if some belong to entities. */
+export function entityWarnings(space: string, keys: readonly string[]): readonly string[] {
+  const [first, ...others] = space === 'keys' ? keys.filter(isEntityKey) : [];
+  if (first === undefined) return [];
+  const which = others.length > 0 ? `and ${counted(others.length, 'other')} belong` : 'belongs';
+  return [
+    `${shownName(first)} ${which} to a set of entities. A loaded entity does not see this change, ` +
+      'and may write over it. A wrong or missing key can make it fail, or lose an alarm or a send. ' +
+      'Prefer its methods, or its actions in Fleet.',
+  ];
 }
 
 /** The sentences for the dialog of an export or a deletion. */

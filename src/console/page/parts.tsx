@@ -278,13 +278,17 @@ export function SearchField(props: { label: string; param?: keyof Params }) {
 export function Split(props: Parent & { noun: string; list: VNode; none: Params }): VNode {
   const { noun, children: chosen } = props;
   return (
-    <div class={`split of-${noun}s ${chosen ? 'chosen' : ''}`}>
+    <div class={`split of-${noun} ${chosen ? 'chosen' : ''}`}>
       {props.list}
       <section class="card panel" aria-label={`Chosen ${noun}`}>
         <a class="back" href={hrefWith(props.none)}>
           ← Back to the list
         </a>
-        {chosen || <Empty>Choose a {noun} to see it.</Empty>}
+        {chosen || (
+          <Empty>
+            Choose {/^[aeiou]/.test(noun) ? 'an' : 'a'} {noun} to see it.
+          </Empty>
+        )}
       </section>
     </div>
   );
@@ -314,7 +318,9 @@ export function Field(props: {
           onInput={(event) => props.change(event.currentTarget.value)}
         />
       </label>
-      {value !== value.trim() && <p class="note warn">This begins or ends with a space, which is {fate}.</p>}
+      {value !== value.trim() && (
+        <p class="note warn">This begins or ends with a space, which is {fate}.</p>
+      )}
     </>
   );
 }

@@ -24,6 +24,8 @@ type ParamName =
   | 'time'
   | 'from'
   | 'shards'
+  | 'set'
+  | 'id'
   | 'lease'
   | 'show'
   | 'minutes';

@@ -59,6 +59,11 @@ export function shownName(bytes: string): string {
   return shown(bytes).replace(/^ | $/g, '\\x20');
 }
 
+/** Like `shown`, for text that arrives decoded. */
+export function shownText(text: string, keepsLines = false): string {
+  return shown(utf8Text(text), keepsLines);
+}
+
 /** Formats bytes as two hexadecimal digits each, with spaces between them. */
 export function hexOf(bytes: string): string {
   return Array.from(bytes, (char) => char.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');

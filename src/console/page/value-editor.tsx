@@ -9,8 +9,11 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import { Confirm, type Run } from './confirm.tsx';
+import { KeyDifference } from './decoded-value.tsx';
 import { mayDiscard } from './drafts.tsx';
-import { Button, Choice, Field, Opens, Problem, verbatim } from './parts.tsx';
+import { entityOf } from './entity-keys.ts';
+import { entityWarnings } from './lease-warnings.ts';
+import { Button, Choice, Field, Opens, Problem, verbatim, Warnings } from './parts.tsx';
 import { href, useRoute } from './route.ts';
 import { isOwnWrite, type Pair, type Space, write } from './stored.ts';
 import {
@@ -24,7 +27,7 @@ import {
   shown,
   textOf,
 } from './text.ts';
-import { Difference, Value } from './value-view.tsx';
+import { Value } from './value-view.tsx';
 
 const formats = { text: 'Text', hex: 'Hex' };
 
@@ -47,9 +50,10 @@ export interface Edit extends Typed {
   readonly overtaken?: string;
 }
 
-/** Begins an edit: as text, or in hex if a text field would change the bytes. */
+/** Begins an edit: as text, or in hex if the value is encoded, or a text field would change it. */
 export function editOf(base: Pair): Edit {
-  return { base, ...typedOf(base.value, isPlainText(base.value) ? 'text' : 'hex') };
+  const isText = isPlainText(base.value) && entityOf(base.key) === null;
+  return { base, ...typedOf(base.value, isText ? 'text' : 'hex') };
 }
 
 /** What remains of an edit after `value` was saved; null: nothing was typed since. */
@@ -179,9 +183,11 @@ export function ValueEditor(props: {
     props.saved(value ?? '');
     return line;
   };
+  const warnings = <Warnings of={entityWarnings(space, [base.key])} />;
   const review = (
     <Confirm title={`Save ${shown(base.key)}?`} verb="Save" run={save}>
-      <Difference before={base.value} after={value ?? ''} />
+      <KeyDifference name={base.key} before={base.value} after={value ?? ''} />
+      {warnings}
     </Confirm>
   );
   const isOvertaken = now.revision !== base.revision;
@@ -190,6 +196,7 @@ export function ValueEditor(props: {
   };
   return (
     <div class="editor" ref={editor}>
+      {warnings}
       {isOvertaken && <Overtaken {...props} edit={edit} />}
       <ValueField typed={edit} rows={14} change={(typed) => change({ ...edit, ...typed })} />
       <div class="buttons">
@@ -225,7 +232,7 @@ function Overtaken({ space, now, edit, change }: Parameters<typeof ValueEditor>[
   return (
     <>
       {warning(`Someone has changed ${it} since you began, so your edit cannot be saved over it.`)}
-      <Difference before={edit.base.value} after={now.value} />
+      <KeyDifference name={now.key} before={edit.base.value} after={now.value} />
       <div class="buttons">
         <Button onClick={() => change({ ...editOf(now), overtaken: value })}>
           Edit their version
@@ -249,6 +256,7 @@ export function NewKey({ space, near }: { space: Space; near: string }): VNode {
   return (
     <Confirm title={`New ${nounOf(space)}`} verb="Create" run={create} after={open} {...state}>
       <Field label="Name" value={name} change={setName} />
+      <Warnings of={entityWarnings(space, [key])} />
       <ValueField typed={typed} rows={8} change={setTyped} />
       <p class="muted">
         If it exists already, nothing is written.

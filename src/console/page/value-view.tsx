@@ -50,16 +50,23 @@ function coloured(bytes: string, format: Format): readonly (string | VNode)[] {
   return [...parts, text.slice(end)];
 }
 
-/** Shows a value as text, JSON, YAML or hex. The format is guessed until the user chooses a
- * format. */
-export function Value({ bytes }: { readonly bytes: string }): VNode {
+/** The formats of an encoded value. Read as text, its bytes would mislead. */
+const encodedFormats = { text: 'Decoded', hex: 'Hex' };
+
+/**
+ * Shows a value as text, JSON, YAML or hex. The format is guessed until the user chooses a format.
+ * @param props.decoded the text for which encoded bytes stand; null: they cannot be decoded
+ */
+export function Value({ bytes: stored, decoded }: { bytes: string; decoded?: string | null }) {
   const [chosen, choose] = useState<Format | null>(null);
-  const guessed = useMemo(() => formatOf(bytes), [bytes]);
-  const format = chosen ?? guessed;
+  const guessed = useMemo(() => formatOf(stored), [stored]);
+  const format = decoded === null ? 'hex' : (chosen ?? (decoded === undefined ? guessed : 'text'));
+  const bytes = format === 'hex' ? stored : (decoded ?? stored);
   const parts = useMemo(() => coloured(bytes, format), [bytes, format]);
+  const options = (decoded === undefined ? formats : encodedFormats) as typeof formats;
   return (
     <div class="value">
-      <Choice label="Format" options={formats} value={format} choose={choose} />
+      {decoded !== null && <Choice label="Format" {...{ options, choose }} value={format} />}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: to scroll it by keyboard */}
       <pre class={format} tabIndex={0}>
         {bytes === '' ? <span class="token-comment">(empty)</span> : parts}

@@ -124,6 +124,8 @@ testWithBrowser('over TLS, a password signs in, and typed input outlasts the nex
     await signIn(password);
     await agree('Saved in revision');
     assert.is((await stage.operator.get('secure'))?.version, 1);
+    await handsOn(page).open('fleet');
+    await sees('No entities are hosted or stored');
     await button('Sign out').click();
     await sees('Authentication is on');
     assert.equal(faults, []);
