@@ -8,7 +8,7 @@
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Client } from '../client/connect.ts';
 import type { LocalServer } from '../client/options.ts';
-import type { Library } from '../console/backend/entity-queries.ts';
+import type { Library } from '../console/backend/library.ts';
 
 /** The client is closed after this time without a request, milliseconds. An open page asks more
  * often, and no request takes so long. */

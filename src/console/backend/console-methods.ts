@@ -23,7 +23,7 @@ import type {
 import type { ReplicaApi } from '../../replica/api.ts';
 import { authReport } from '../../state/commands/auth-commands.ts';
 import { clusterLoad } from './cluster-load.ts';
-import type { Library } from './entity-queries.ts';
+import type { Library } from './library.ts';
 import { type LoadHistory, stepFor } from './load-history.ts';
 import { clusterEvents } from './timeline.ts';
 

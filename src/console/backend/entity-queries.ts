@@ -5,44 +5,19 @@
  * Invariant: the library's client may do everything, so each method here has the rule `root`.
  */
 
-import { failure } from '../../api/quorate/calls.ts';
 import { browsing } from '../../api/quorate/methods/browsing.ts';
-import { QuorateError } from '../../base/errors.ts';
-import type { EntityCalls } from '../../client/calls/entity-calls.ts';
 import type { EntityView } from '../../client/types/entity-view-shapes.ts';
 import type { EntityRequest } from '../../proto/generated/quorate/console/v1/console.ts';
 import type { Done } from '../../proto/generated/quorate/v1/quorate.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
+import { type Client, withClient } from './library.ts';
 import { ValuePrinter } from './value-printer.ts';
-
-type Client = Pick<EntityCalls, keyof EntityCalls>;
-
-/** What the console needs of the client library. */
-export interface Library {
-  /** A client of this server. Ask for it anew in each request. */
-  client(): Promise<Client>;
-  /** Decodes a value that the library has stored. Rejects for other bytes. */
-  decode(bytes: Uint8Array): Promise<unknown>;
-  /** Closes the client, if one is open. */
-  close(): void;
-}
 
 /** The most values of an entity that are shown. */
 const valuesMax = 500;
 
 /** The time limit of an action. The page waits longer, so that it can show the reason. */
 const acting = { timeoutMillis: 10_000 };
-
-/** Runs a call of the library. @throws GrpcFailure with the library's error */
-export async function withClient<T>(library: Library, use: (client: Client) => Promise<T>) {
-  try {
-    return await use(await library.client());
-  } catch (error) {
-    throw error instanceof QuorateError
-      ? failure({ code: error.code, message: error.message })
-      : error;
-  }
-}
 
 /** The handlers of the console's queries and actions for entities, by method name. */
 export function entityQueries(deps: QueryDeps) {

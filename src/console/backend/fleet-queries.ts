@@ -20,8 +20,8 @@ import { tagsText } from '../../proto/client/tags.ts';
 import type { NamesRequest, Shards_Set } from '../../proto/generated/quorate/console/v1/console.ts';
 import type { Writable } from '../../proto/protobuf.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
-import { withClient } from './entity-queries.ts';
 import { keysIn, searchedMax } from './lease-queries.ts';
+import { withClient } from './library.ts';
 
 /** A page of shards ends with the set in which it has listed this many keys. */
 const shardKeysMax = 10_000;

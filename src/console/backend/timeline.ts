@@ -51,6 +51,9 @@ const routine: ReadonlySet<string> = new Set([
   'member is alive again',
 ]);
 
+/** The headings of the events in which servers report that another one does not answer. */
+const ofGossip = /^\S+ (?:is suspected|has failed)$/;
+
 /** Ends the details of an election by a server that does not know why it was held. */
 const ledBefore = ' led before.';
 
@@ -235,10 +238,10 @@ export function clusterEvents(reports: readonly TimelineEvent[]): readonly Timel
   /** The position of the newest event of each kind. */
   const newest = new Map<string, number>();
   for (const report of reports.toSorted((a, b) => a.time - b.time)) {
-    const { time, lastTime, level, text, detail, count, servers, term } = report;
-    // The details of an election or a failure depend on which server saw it, so they are not
-    // compared.
-    const kind = `${text}\n${term}\n${level === 'info' && term === 0 ? detail : ''}`;
+    const { time, lastTime, text, detail, count, servers, term } = report;
+    // The details of an election or a suspicion depend on which server saw it. Other events with
+    // different details are different events.
+    const kind = `${text}\n${term}\n${term > 0 || ofGossip.test(text) ? '' : detail}`;
     const at = newest.get(kind) ?? -1;
     const first = events[at];
     // Reports of the same election match at any distance in time, because a server that starts

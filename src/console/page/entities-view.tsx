@@ -111,7 +111,9 @@ function EntityList({ set }: { readonly set: string }): VNode {
           <a class="name hit" href={hrefWith({ id: utf8Text(id) })}>
             {shownName(utf8Text(id))}
             {problems.map((problem) => (
-              <small key={problem}>{shownText(problem)}</small>
+              <small key={problem} class="problem">
+                {shownText(problem)}
+              </small>
             ))}
           </a>
         </div>

@@ -256,7 +256,7 @@ visit(
     );
     await open('timeline');
     await sees(/^An operator asked to set leader-servers=server1 They/);
-    await sees('The request to set leader-servers=server1, nobody has failed');
+    await sees('The request to set leader-servers=server1,nobody has failed');
   },
 );
 
