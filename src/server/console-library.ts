@@ -5,7 +5,8 @@
  * Invariant: the library is loaded, and a client is open, only while a console shows entities.
  */
 
-import type { Clock, Timer } from '../base/clock.ts';
+import type { Timer } from '../base/clock.ts';
+import { backgroundClock } from '../base/node-clock.ts';
 import type { Client } from '../client/connect.ts';
 import type { LocalServer } from '../client/options.ts';
 import type { Library } from '../console/backend/library.ts';
@@ -16,19 +17,17 @@ const idleMillis = 60_000;
 
 /** The console's way to the library. */
 export class ConsoleLibrary implements Library {
-  readonly #clock: Clock;
   readonly #server: () => LocalServer;
   #client: Promise<Client> | null = null;
   #timer: Timer | null = null;
 
-  constructor(clock: Clock, server: () => LocalServer) {
-    this.#clock = clock;
+  constructor(server: () => LocalServer) {
     this.#server = server;
   }
 
   async client(): Promise<Client> {
     this.#timer?.cancel();
-    this.#timer = this.#clock.after(idleMillis, () => this.close());
+    this.#timer = backgroundClock.after(idleMillis, () => this.close());
     this.#client ??= this.#connect();
     const opening = this.#client;
     try {

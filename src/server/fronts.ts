@@ -77,7 +77,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     files: pageFiles,
     backup: (...task) => temporaryBackup(deps, ...task),
     waiting: deps.waiting,
-    library: new ConsoleLibrary(clock, deps.local),
+    library: new ConsoleLibrary(deps.local),
   });
   const fitting = streamsFitting(sockets, batchDefaults.operatorsMax);
   const clientsMax = Math.min(batchDefaults.clientsMax, fitting.clients);
