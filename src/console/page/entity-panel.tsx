@@ -6,7 +6,7 @@
 import type { VNode } from 'preact';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import { Confirm, type Run } from './confirm.tsx';
-import { entityHref, storageHref } from './entity-keys.ts';
+import { entityHref, storageHref } from './entity-links.ts';
 import { Answer, Badge, Facts, Now, Opens, Table, useMayWrite, Warnings } from './parts.tsx';
 import { href } from './route.ts';
 import { call, type ResponseOf, useLive } from './server.ts';
@@ -27,7 +27,8 @@ const actions = {
     'Cancel method',
     'End the method',
     'This ends the method or the alarm that runs when you confirm. It stores nothing, but what it ' +
-      'has done outside stays done. Its caller gets an error. An alarm or a send runs again later.',
+      'has done outside stays done. Its caller gets an error. An alarm or a send runs again ' +
+      'later.',
   ],
   ringEntity: [
     'Ring',
@@ -75,7 +76,8 @@ function Actions({ set, id, entity }: Place & { readonly entity: Entity }): VNod
   const button = (action: Action): VNode => {
     const [label, verb, effect] = actions[action];
     const run: Run = async (signal) => shownText((await call(action, { set, id }, signal)).message);
-    const title = `${verb}${action === 'cancelEntity' ? ' of' : ''} “${shownText(id)}” of ${shownText(set)}?`;
+    const subject = shownText(`“${id}” of ${set}`);
+    const title = `${verb} ${action === 'cancelEntity' ? 'of ' : ''}${subject}?`;
     const dialog = (
       <Confirm {...{ title, verb, run }} isDangerous={/cancel|delete/.test(action)}>
         <p>{effect}</p>

@@ -11,7 +11,8 @@ import { Accordion, useOpened } from './accordion.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import { KeyDifference, KeyValue } from './decoded-value.tsx';
 import { useDraft } from './drafts.tsx';
-import { entityHref, entityOf } from './entity-keys.ts';
+import { entityOf } from './entity-keys.ts';
+import { entityHref } from './entity-links.ts';
 import { entityWarnings, leaseWarnings } from './lease-warnings.ts';
 import {
   Answer,

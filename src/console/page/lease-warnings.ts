@@ -30,9 +30,9 @@ export function entityWarnings(space: string, keys: readonly string[]): readonly
   if (first === undefined) return [];
   const which = others.length > 0 ? `and ${counted(others.length, 'other')} belong` : 'belongs';
   return [
-    `${shownName(first)} ${which} to a set of entities. A loaded entity does not see this change, ` +
-      'and may write over it. A wrong or missing key can make it fail, or lose an alarm or a send. ' +
-      'Prefer its methods, or its actions in Fleet.',
+    `${shownName(first)} ${which} to a set of entities. A loaded entity does not see this ` +
+      'change, and may write over it. A wrong or missing key can make it fail, or lose an alarm ' +
+      'or a send. Prefer its methods, or its actions in Fleet.',
   ];
 }
 

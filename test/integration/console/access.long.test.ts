@@ -96,7 +96,7 @@ test('the console is read-only unless it is set to write, and can be turned off'
   await using stage = await ConsoleStage.start();
   assert.equal(await tryAll(stage), [200, 200, 200, 403]);
   for (const name of calls.write) assert.is(await stage.status(`/console/${name}`, {}), 403, name);
-  assert.equal(calls.read, ['Subscribe', 'Get', 'GetZnode', 'Search']);
+  assert.equal(calls.read, ['Subscribe', 'Get', 'GetZnode', 'Search', 'GetDecoded']);
   assert.is(await stage.status('/v1/save-backup', {}), 404, 'only the console has its methods');
   await using off = await ConsoleStage.start({ console: 'off' });
   assert.equal([await off.status('/'), ...(await tryAll(off))], [404, ...all(404)]);

@@ -103,6 +103,8 @@ test('after a restart, old writes have no time, and the load has a gap', async (
   await hands.open('load');
   await hands.sees(/more load than is shown.*server2 has restarted/);
   assert.is(await page.getByText(/server[14] has restarted/).count(), 0);
+  await hands.open('fleet');
+  await hands.sees('No entities are hosted or stored');
   await hands.open('keys?key=old');
   await hands.sees('time unknown');
 });
