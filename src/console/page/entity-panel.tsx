@@ -26,7 +26,7 @@ const actions = {
   cancelEntity: [
     'Cancel method',
     'End the method',
-    'This ends the method or the alarm that runs when you confirm. It stores nothing, but what it ' +
+    'This ends the method or alarm that runs when you confirm. It stores nothing, but what it ' +
       'has done outside stays done. Its caller gets an error. An alarm or a send runs again ' +
       'later.',
   ],
