@@ -27,6 +27,10 @@ const quietMillis = 10_000;
 /** The errors that JavaScript itself throws. Other errors may be a method's way to refuse. */
 const bugs = [TypeError, ReferenceError, RangeError, SyntaxError];
 
+/** The end of a stack, from the `invoke` of a task and the `#invoke` that has called it. If a
+ * bundler has renamed those, the stack stays whole. */
+const libraryFrames = /\n +at (?:async )?\w+\.invoke \(.*\n +at (?:async )?#invoke \([\s\S]*/;
+
 type Task = Pick<EntityRun, 'kind' | 'method'>;
 
 interface Kept {
@@ -62,6 +66,7 @@ export class LastErrors {
   }
 
   failed(id: string, { kind, method }: Task, failure: Failure, thrown?: unknown): void {
+    shortenStack(thrown);
     const error = recordOf(failure, thrown, this.#clock);
     this.forget(id);
     this.#kept.set(id, { error, failing: kind === 'call' ? method : null });
@@ -99,6 +104,12 @@ export function reportOf(failure: Failure, thrown: unknown): QuorateError {
   }
   if (thrown !== undefined) error.cause = thrown;
   return error;
+}
+
+/** Most frames of an error in a method are the library's, and would bury the program's own. */
+function shortenStack(thrown: unknown): void {
+  const stack = thrown instanceof Error ? stackOf(thrown) : null;
+  if (stack !== null) Reflect.set(thrown as Error, 'stack', stack.replace(libraryFrames, ''));
 }
 
 function stackOf(thrown: unknown): string | null {

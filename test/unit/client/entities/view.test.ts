@@ -136,7 +136,7 @@ test('failing alarms and sends are stuck, and their errors outlast their host', 
   assert.equal(await page(), { entities: problems, next: 'y', warnings: [] });
   assert.equal((await page('y')).entities, [{ id: 'z', problems: ['its alarm is overdue'] }]);
   const ofX = await clock.until(client.showEntity(set, 'x'));
-  assert.match(ofX.lastError?.stack ?? '', 'lineWithTheBug');
+  assert.match(ofX.lastError?.stack ?? '', /^TypeError: no total\n +at \S*lineWithTheBug .*$/);
   const ofY = await clock.until(client.showEntity(set, 'y'));
   assert.equal([ofX.alarm?.failures, ofY.sends[0]?.failures], [2, 2]);
   assert.match(ofY.lastError?.message ?? '', /"typo" .* no such method.*entities drop/);
@@ -156,6 +156,7 @@ test('a bug keeps its stack at the host, and is reported once in a while', async
   await fails(all.get('y').run('refuse'));
   assert.is(seen.errors.length, 1);
   assert.match(inspect(seen.errors[0]), 'lineWithTheBug');
+  assert.not.match(inspect(seen.errors[0]), 'src/client');
   await clock.until(Promise.all([x.read(), all.get('y').run('pass')]));
   await clock.elapse(70_000);
   const { entities } = await clock.until(client.listEntities(set, { stuck: true }));
