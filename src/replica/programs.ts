@@ -8,6 +8,7 @@ import type { Tags } from '../proto/client/tags.ts';
 import type {
   JoinRequest_Broke,
   JoinResponse_Event,
+  Workload,
 } from '../proto/generated/quorate/v1/quorate.ts';
 import type { Writable } from '../proto/protobuf.ts';
 import type { Message } from '../transport/messages/envelope-codec.ts';
@@ -49,6 +50,15 @@ export interface ProgramReport {
   readonly dropped: number;
   readonly handlerBytes: number;
   readonly openCalls: number;
+  /** Missing for a program of 0.3.0. */
+  readonly workload?: Workload | null;
+}
+
+/** A program that is connected to this server, with what it has last reported. */
+export interface ProgramWorkload {
+  readonly name: string;
+  readonly user: string;
+  readonly workload: Workload;
 }
 
 /** One connection of a program. `JoinRequest` in quorate.proto explains the methods. */
@@ -76,4 +86,6 @@ export interface ProgramsApi {
   attach(program: NewProgram, link: ProgramLink): AttachedProgram | ErrorInfo;
   /** Follows servers and programs. @param wake called when the feed may have something */
   watch(wake: () => void): MemberFeed;
+  /** The programs at this server that report their work. */
+  workloads(): readonly ProgramWorkload[];
 }

@@ -11,6 +11,14 @@ const folder = 'src/client/entities';
 
 export const entityMutants: readonly Mutant[] = [
   {
+    name: 'entity-send-loses-its-trace',
+    file: `${folder}/inbox.ts`,
+    from: 'retryAt: at, trace }',
+    to: 'retryAt: at }',
+    killer: { file: 'unit/client/entities/telemetry.test.ts', test: 'one trace has a call' },
+    why: 'a send that has failed once leaves the trace of its sender',
+  },
+  {
     name: 'entity-forgets-its-results',
     file: `${folder}/caller-queue.ts`,
     from: 'request.isInDoubt && request.once === null ? null : []',

@@ -13,7 +13,8 @@ import { exitCodes, UsageError } from '../common/error-text.ts';
 import { askedStatus } from './asked-status.ts';
 import { forceNewCluster } from './force-new-cluster.ts';
 import { history, memberName, plan, why } from './operator-commands.ts';
-import { membersText, statusText } from './status-text.ts';
+import { askedPrograms, programJson } from './program-lines.ts';
+import { statusText } from './status-text.ts';
 import { watchCluster, watchedMembers, watchedStatus } from './watch.ts';
 
 /**
@@ -129,7 +130,7 @@ const canStop = command({
 });
 
 const members = command({
-  description: 'list the members of the cluster',
+  description: 'list the servers of the cluster, and the programs that have joined it',
   parameters: watchOption,
   examples: ['members', 'members --watch', 'members plan', 'members why server3'],
   subcommands: {
@@ -146,8 +147,9 @@ const members = command({
   async run({ watch }, context) {
     if (watch) return watchCluster(context, watchedMembers);
     const status = await askedStatus(context);
-    if (context.json) for (const member of status.members) printJson(member);
-    else print(await membersText(status));
+    const programs = await askedPrograms(await context.connect(anyCluster), context.limits());
+    if (!context.json) return print(await watchedMembers.draw({ ...status, programs }));
+    for (const member of [...status.members, ...programs.map(programJson)]) printJson(member);
   },
 });
 

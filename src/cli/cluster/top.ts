@@ -34,7 +34,7 @@ export const top = command({
   },
   notes:
     'Rates are those of the last 5 to 10 seconds. It also shows the largest prefixes,\n' +
-    'and the slowest requests of the last minute.',
+    'and the slowest requests and programs of the last minute.',
   examples: ['top', 'top --sort bytes --watch', 'top --limit 50 --json'],
   async run({ sort: sortBy, limit, watch }, context) {
     const ask = async (client: Client, limits: CallOptions) => {
@@ -107,9 +107,21 @@ async function topText(report: TopReport): Promise<string> {
   const slowest = report.slowest.map(({ operation, name, millis, agoMillis, client }) => [
     printable(operation),
     name.length === 0 ? '-' : shownKey(name),
-    `${numberText(millis)} ms`,
+    millisText(millis),
     `${Math.round(agoMillis / 1000)} s`,
     clientText(client),
+  ]);
+  const programs = report.slowPrograms.map(({ name, user, server, workload }) => [
+    ...[name, user || '-', server].map(printable),
+    millisText(workload.delayMillis),
+    String(workload.runs),
+    ...(workload.runs === 0
+      ? ['-', '-', '-']
+      : [
+          millisText(workload.meanMillis),
+          printable(workload.slowest),
+          millisText(workload.slowestMillis),
+        ]),
   ]);
   const who = ['CLIENT', 'USER', 'PROTOCOL', 'SERVER'];
   const tables = [
@@ -117,6 +129,7 @@ async function topText(report: TopReport): Promise<string> {
     [['BUSIEST PREFIX', 'OF', 'REQUESTS/S', 'BYTES/S', 'MAIN CLIENT'], busiest],
     [['LARGEST PREFIX', 'OF', 'COUNT', 'SIZE'], largest],
     [['SLOWEST REQUEST', 'NAME', 'TOOK', 'AGO', 'CLIENT'], slowest],
+    [['SLOW PROGRAM', 'USER', 'SERVER', 'LOOP DELAY', 'RUNS', 'MEAN', 'SLOWEST', 'TOOK'], programs],
   ] as const;
   const summary = [
     `connections: ${connections}, requests a second: ${numberText(requestsPerSecond)}`,
@@ -142,6 +155,10 @@ function prefixText(prefix: Uint8Array): string {
 
 function numberText(value: number): string {
   return value.toFixed(value > 0 && value < 10 ? 1 : 0);
+}
+
+function millisText(millis: number): string {
+  return `${numberText(millis)} ms`;
 }
 
 function bytesText(bytes: number): string {

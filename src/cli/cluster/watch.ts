@@ -11,9 +11,11 @@ import { printable } from '../../base/text/one-line.ts';
 import type { Client } from '../../client/client.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
+import type { ClusterMember } from '../../proto/client/member-events.ts';
 import { tagsText } from '../../proto/client/tags.ts';
 import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/context.ts';
 import { describeError } from '../common/error-text.ts';
+import { askedPrograms, programJson, programLine, programsText } from './program-lines.ts';
 import { failures, healthText, membersText, statusText } from './status-text.ts';
 
 /** What a command with `--watch` polls, and what it shows of each answer. */
@@ -50,11 +52,24 @@ export const watchedStatus: Watched = {
   },
 };
 
+/** The servers, and the programs if they are known. */
+type Members = ClusterStatus & { readonly programs?: readonly ClusterMember[] };
+
 /** What `members --watch` polls and prints. */
-export const watchedMembers: Watched = {
+export const watchedMembers: Watched<Members> = {
   ...statusPolls,
-  draw: membersText,
-  changes: changedMembers,
+  ask: async (client, limits) => ({
+    ...(await client.status(limits)),
+    programs: await askedPrograms(client, limits),
+  }),
+  async draw({ programs = [], ...status }) {
+    const servers = await membersText(status);
+    return programs.length === 0 ? servers : `${servers}\n\n${await programsText(programs)}`;
+  },
+  changes: (before, now) => [
+    ...changedMembers(before, now),
+    ...changedPrograms(before?.programs ?? [], now.programs ?? []),
+  ],
 };
 
 /**
@@ -119,6 +134,19 @@ function changedMembers(before: ClusterStatus | null, now: ClusterStatus): reado
     ...changed.map((each) => ({ line: memberLine(each, now), value: { ...each, gone: false } })),
     ...gone.map((each) => ({ line: goneLine(each), value: { ...each, gone: true } })),
   ];
+}
+
+function changedPrograms(before: readonly ClusterMember[], now: readonly ClusterMember[]) {
+  const old = new Set(before.map(programLine));
+  const present = new Set(now.map(({ name }) => name));
+  const changed = now.filter((each) => !old.has(programLine(each)));
+  const gone = before.filter(({ name }) => !present.has(name));
+  return [...changed, ...gone.map((each) => ({ ...each, health: 'left' }) as const)].map(
+    (each) => ({
+      line: programLine(each),
+      value: { ...programJson(each), gone: each.health === 'left' },
+    }),
+  );
 }
 
 /**

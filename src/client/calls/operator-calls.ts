@@ -13,6 +13,7 @@ import type {
   PolicyReport,
   WhyReport,
 } from '../../proto/client/client-messages.ts';
+import type { ClusterMember } from '../../proto/client/member-events.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import type { Decoded, Writable } from '../../proto/protobuf.ts';
 import { decodeEntries } from '../../storage/codecs/entry-codec.ts';
@@ -53,6 +54,12 @@ export class OperatorCalls {
    */
   async status(options?: CallOptions): Promise<ClusterStatus> {
     return statusOf(await this.#caller.ask(methods.status, {}, takes.status.options(options)));
+  }
+
+  /** The programs that run or have failed, by name. For `quorate members`. @internal */
+  async programs(limits: CallOptions): Promise<readonly ClusterMember[]> {
+    const { programs } = await this.#caller.ask(methods.members, {}, limits);
+    return programs.toSorted((a, b) => a.name.localeCompare(b.name)) as ClusterMember[];
   }
 
   /**

@@ -27,6 +27,7 @@ import {
   receiptRequest,
   windowMillisMax,
 } from './protocol.ts';
+import { charsOf } from './traces.ts';
 
 /** The clocks of two programs may drift apart by this share, as for leases. */
 const driftShare = 1 / 100;
@@ -102,7 +103,7 @@ export class Attempts {
     const calls: OpenCall[] = [];
     let bytes = 0;
     for (const call of queue) {
-      bytes += call.ask.argument.length;
+      bytes += call.ask.argument.length + charsOf(call.ask.trace);
       const hasRoom = bytes <= bytesMax && calls.length < callsMax;
       const fits = call.once === null && hasRoom && this.#topics.mayJoin(calls[0] ?? call, call);
       if (calls.length === 0 || fits) calls.push(call);
@@ -212,6 +213,7 @@ export class Attempts {
       call: number,
       method: ask.method,
       argument: ask.argument,
+      ...(ask.trace && { trace: ask.trace }),
       keepMillis,
       notAfter: now + (Math.min(endsAt, beginsBy) - arrivedAt) * (1 - driftShare),
       isSuspect: (silentOwner?.token ?? token) !== token,

@@ -27,6 +27,8 @@ export class Branch {
   isCut = false;
   /** Whether a call has failed because it, or one of its own calls, has crashed hosts. */
   isHeldBack = false;
+  /** For how long at least one call has been under way, milliseconds. */
+  awaitedMillis = 0;
   readonly #transaction: Transaction;
   readonly #deps: HostDeps;
   readonly #known: Record<string, string>;
@@ -36,6 +38,7 @@ export class Branch {
   /** The calls that are under way, by their ends. */
   readonly #open = new Map<Promise<unknown>, Callee>();
   #lastCall: Promise<unknown> = Promise.resolve();
+  #awaitsSince = 0;
   #beat: Timer | undefined;
   #isClosed = false;
 
@@ -83,7 +86,12 @@ export class Branch {
   /** Makes a call, which the run waits for even if its method does not. */
   call<Result>(callee: Callee, make: () => Promise<Result>): Promise<Result> {
     const result = this.#transaction.isSerial ? this.#lastCall.then(make) : make();
-    const forget = () => this.#open.delete(ended);
+    const { clock } = this.#deps.core;
+    if (this.#open.size === 0) this.#awaitsSince = clock.monotonicMillis();
+    const forget = (): void => {
+      this.#open.delete(ended);
+      if (this.#open.size === 0) this.awaitedMillis += clock.monotonicMillis() - this.#awaitsSince;
+    };
     const ended: Promise<unknown> = result.then(forget, forget);
     this.#open.set(ended, callee);
     this.#lastCall = ended;

@@ -41,6 +41,7 @@ export class CallTask implements OutermostTask, NestedTask {
   outcome: Outcome | null = null;
   readonly kind = 'call';
   readonly method: string;
+  readonly trace: Call['trace'];
   readonly number: number;
   readonly name: string;
   readonly formerName: string | undefined;
@@ -59,6 +60,7 @@ export class CallTask implements OutermostTask, NestedTask {
     const { entity, request, user } = caller;
     const { once } = request;
     this.wanted = call;
+    this.trace = call.trace;
     this.number = call.call;
     this.call = `${request.caller} ${call.call}`;
     this.keepMillis = call.keepMillis;
@@ -115,6 +117,7 @@ export class CallTask implements OutermostTask, NestedTask {
     if (!this.#mayBegin) return notHere;
     const { deps, subject } = this.#caller.entity;
     if (!deps.definition.methods.has(this.method)) {
+      deps.meters.lacked();
       const message = `the owner of ${subject} has no method "${oneLine(this.method, 64)}"`;
       return { failed: { code: 'NOT_FOUND', message } };
     }

@@ -14,6 +14,7 @@ import { callEntity } from './calls.ts';
 import { Host } from './host.ts';
 import type { Definition, HostDeps } from './host-deps.ts';
 import { LastErrors } from './last-errors.ts';
+import { MethodMeters } from './method-meters.ts';
 import { type Names, namesOf, shardCount } from './names.ts';
 import { Notifier } from './notifier.ts';
 import { depthOf, encoded } from './protocol.ts';
@@ -21,6 +22,7 @@ import { ResultLeases } from './result-leases.ts';
 import { Router } from './router.ts';
 import { methodsOf } from './sends.ts';
 import { Suspects } from './suspects.ts';
+import { activeCarrier } from './traces.ts';
 
 /** What `client.entities` returns to a host. Programs that only call share one (shared-sets.ts). */
 export class EntitySet implements Entities<EntityMethods> {
@@ -54,11 +56,17 @@ export class EntitySet implements Entities<EntityMethods> {
       const stopCalls = core.program.handle(
         names.topic,
         (data, _, user) => host.receive(data, user),
-        { refused: report, depthOf, below: (...message) => host.receiveBelow(...message) },
+        {
+          refused: report,
+          isUntimed: true,
+          depthOf,
+          below: (...message) => host.receiveBelow(...message),
+        },
       );
       // A host that may not read this topic serves all the same. An operator learns why it is deaf.
       const stopRequests = core.program.handle(names.operatorTopic, host.operate, {
         refused: () => {},
+        isUntimed: true,
       });
       stopHandling = () => {
         stopCalls();
@@ -95,7 +103,8 @@ export class EntitySet implements Entities<EntityMethods> {
     const call = (method: string, value: unknown, unchecked: undefined) =>
       callEntity(this.#router, () => {
         const options = entityTakes.options(unchecked);
-        return { id, method, argument: encoded(value, 'the argument'), options, closed };
+        const argument = encoded(value, 'the argument');
+        return { id, method, argument, options, closed, trace: activeCarrier() };
       });
     const receiver = { names: this.#names, id, shardOf: this.#shardOf };
     return methodsOf(call, receiver) as Entity<EntityMethods>;
@@ -106,7 +115,8 @@ export class EntitySet implements Entities<EntityMethods> {
   }
 
   metrics(): EntitiesMetrics {
-    return { loaded: this.#host?.loaded ?? 0, ...this.#totals };
+    const methods = this.#host?.meters.totals() ?? {};
+    return { loaded: this.#host?.loaded ?? 0, ...this.#totals, methods };
   }
 
   close(): Promise<void> {
@@ -125,7 +135,7 @@ export class EntitySet implements Entities<EntityMethods> {
 }
 
 function hostDepsOf(
-  given: Omit<HostDeps, 'results' | 'notifier' | 'suspects' | 'errors' | 'newId'>,
+  given: Omit<HostDeps, 'results' | 'notifier' | 'suspects' | 'errors' | 'newId' | 'meters'>,
 ): HostDeps {
   const { core, names, definition } = given;
   const own = core.uniqueId();
@@ -135,6 +145,7 @@ function hostDepsOf(
     results: new ResultLeases(names, definition.resultBytesMax, given),
     notifier: new Notifier(core),
     errors: new LastErrors(core.clock, given.warn),
+    meters: new MethodMeters(core, names.name, definition.methods.keys()),
     suspects: new Suspects(given),
     newId: () => `${own}${(count++).toString(36)}`,
   };

@@ -5,6 +5,7 @@
 import type { takes } from '../arguments.ts';
 import type { FleetDeps } from '../support/fleet.ts';
 import type { LastErrors } from './last-errors.ts';
+import type { MethodMeters } from './method-meters.ts';
 import type { Names } from './names.ts';
 import type { Notifier } from './notifier.ts';
 import type { ResultLeases } from './result-leases.ts';
@@ -22,6 +23,7 @@ export interface HostDeps extends FleetDeps {
   readonly notifier: Notifier;
   readonly errors: LastErrors;
   readonly suspects: Suspects;
+  readonly meters: MethodMeters;
   /** Makes an id that no program has made before. */
   readonly newId: () => string;
   /** Gets the errors that no caller gets. PERMISSION_DENIED ends the host. */

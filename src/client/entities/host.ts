@@ -35,6 +35,7 @@ const decoder = new TextDecoder();
 
 /** The entities of one set in one program. */
 export class Host {
+  readonly meters: HostDeps['meters'];
   readonly #id: string;
   readonly #deps: HostDeps;
   readonly #shardOf: (id: string) => number;
@@ -48,6 +49,7 @@ export class Host {
   #isAging = false;
 
   constructor(deps: HostDeps) {
+    this.meters = deps.meters;
     this.#id = deps.newId();
     this.#deps = deps;
     this.#shardOf = deps.shardOf;

@@ -74,9 +74,9 @@ export async function deliver(
     return { ran: runs.length, stopped: null, pauseMillis: hasMore ? 0 : null };
   }
   if (!('failed' in outcome)) return { ran: first, stopped: outcome, pauseMillis: retryMillis };
-  const [{ key, method, argument, ...before }, done] = failed;
+  const [{ key, method, argument, trace, ...before }, done] = failed;
   const { counts, at } = postpone(entity, before, outcome, done.thrown);
-  const later: Row = { method, argument, ...counts, retryAt: at };
+  const later: Row = { method, argument, ...counts, retryAt: at, trace };
   await amend(entity, () => [{ key, value: encodeValue(later, 'the send') }]);
   return { ran: first, stopped: outcome, pauseMillis: 0 };
 }
@@ -99,6 +99,7 @@ function run(entity: Activation, send: Send, mayBegin: () => boolean): Promise<D
     method: name,
     title,
     name: key,
+    trace: send.trace,
     isSuspect,
     round: send.failures,
     mayBeRepeat: false,

@@ -13,6 +13,7 @@ import { AbortWatch, abortReason } from '../support/abort.ts';
 import type { Branch } from './branch.ts';
 import { type Held, keyMark, type Outcome } from './protocol.ts';
 import type { CallName, Run } from './run.ts';
+import type { Carrier } from './traces.ts';
 import { Trail } from './trail.ts';
 
 /** A result is kept this much longer than its caller may repeat the call, milliseconds. */
@@ -23,6 +24,7 @@ export interface Ask {
   readonly id: string;
   readonly method: string;
   readonly argument: Uint8Array;
+  readonly trace: Carrier | undefined;
   readonly options: ReturnType<typeof entityTakes.options>;
   /** One of these is aborted when the entities through which the program calls have ended. */
   readonly closed: readonly (AbortSignal | undefined)[];

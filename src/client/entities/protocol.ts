@@ -12,6 +12,7 @@ import type { Failure } from '../fleet/handlers.ts';
 import { copied } from '../support/bytes.ts';
 import { encodeWhole } from '../support/structured.ts';
 import type { Change, Condition } from './changes.ts';
+import { carrier } from './traces.ts';
 
 /** Largest argument, result or stored value, bytes. A result must fit into a value of a key. */
 const valueBytesMax = 1_000_000;
@@ -57,6 +58,8 @@ const callFields = {
   notAfter: v.number(),
   /** Whether a former owner has got the call and never answered, so the call may have killed it. */
   isSuspect: v.optional(v.boolean()),
+  /** The caller's context, for traces. */
+  trace: v.optional(carrier),
 };
 
 const call = v.object(callFields);

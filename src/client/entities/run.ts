@@ -17,6 +17,7 @@ import type { HostDeps } from './host-deps.ts';
 import type { OutputGate } from './output-gate.ts';
 import { moving, type Request, type Transaction } from './protocol.ts';
 import { Draft, type Storage } from './storage.ts';
+import type { Carrier } from './traces.ts';
 
 /** The run to which the running code belongs. It may have ended, if the code runs in a timer. */
 export const currentRun = new AsyncLocalStorage<Run>();
@@ -41,6 +42,8 @@ export interface Task {
   readonly round: number;
   /** As in a request; empty if no method has made this call. */
   readonly chain: readonly string[];
+  /** The context of its caller or sender, for traces. */
+  readonly trace?: Carrier | undefined;
   /** Runs the program's function. @returns the encoded result */
   invoke(state: never, context: EntityContext): Promise<Uint8Array>;
 }

@@ -7,6 +7,7 @@
  */
 
 import { hash } from 'node:crypto';
+import * as v from 'valibot';
 import { inSet, methodOfSend } from '../../base/entity-names.ts';
 import { invalidInput, unlessThrown } from '../../base/errors.ts';
 import { isMethodName } from '../arguments.ts';
@@ -15,6 +16,7 @@ import type { Change } from './changes.ts';
 import { type Names, sortable } from './names.ts';
 import { encoded } from './protocol.ts';
 import type { Failures } from './storage.ts';
+import { activeCarrier, type Carrier, carrier } from './traces.ts';
 
 /** The entity that a send is for. */
 export interface Receiver {
@@ -27,6 +29,8 @@ export interface Receiver {
 export interface Row extends Failures {
   readonly method: string;
   readonly argument: Uint8Array;
+  /** The sender's context, for traces. */
+  readonly trace?: Carrier | undefined;
   /** After a failure: when the send runs again. Wall clock, milliseconds since 1970. */
   readonly retryAt?: number;
 }
@@ -72,7 +76,9 @@ export function receiverOf(entity: unknown): Receiver {
 /** The change that stores a send. @throws QuorateError BAD_REQUEST, TOO_LARGE */
 export function rowOf({ sender, receiver, method, argument, at }: Send): Change {
   const { names, id, shardOf } = receiver;
-  const row: Row = { method, argument: encoded(argument, 'the argument'), failures: 0 };
+  const trace = activeCarrier();
+  const bytes = encoded(argument, 'the argument');
+  const row: Row = { method, argument: bytes, failures: 0, ...(trace && { trace }) };
   const from = hash('sha256', sender.address, 'base64url').slice(0, 22);
   sendsTotal += 1;
   const order = `${sortable(sender.token)}-${sortable(sendsTotal)}`;
@@ -86,5 +92,6 @@ export function rowOf({ sender, receiver, method, argument, at }: Send): Change 
 export function rowIn(key: string, value: Uint8Array): Row | null {
   const row = unlessThrown(() => decodeValue(value)) as Row | null | undefined;
   const method = methodOfSend(inSet(key)?.rest ?? '');
+  if (row?.trace !== undefined && !v.is(carrier, row.trace)) return null;
   return method !== null && row?.method === method ? row : null;
 }

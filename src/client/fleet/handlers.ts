@@ -12,6 +12,7 @@ import { oneLine } from '../../base/text/one-line.ts';
 import type { ProgramMessage } from '../../proto/generated/quorate/v1/quorate.ts';
 import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { MessageHandler } from '../types/fleet-shapes.ts';
+import type { Workload } from './workload.ts';
 
 /** The longest text of a handler's error that is sent to its caller, characters. */
 const errorLengthMax = 4096;
@@ -58,6 +59,8 @@ type DepthOf = (data: unknown) => number;
 export interface TopicHooks {
   readonly refused?: Refused;
   readonly depthOf?: DepthOf;
+  /** Whether the handler mostly waits for its turn, so that its time says nothing of the program. */
+  readonly isUntimed?: true;
   /** For the topic of a set of entities: handles the calls of the topics that begin with it.
    * @param subtopic the rest of such a topic */
   readonly below?: (data: unknown, subtopic: string, user: string | null) => unknown;
@@ -73,6 +76,7 @@ interface Topic extends TopicHooks {
 export class Handlers {
   readonly #self: string;
   readonly #bytesMax: number;
+  readonly #workload: Workload;
   readonly #topics = new Map<string, Topic>();
   /** The sum of `bytes` over `#topics`. */
   #bytes = 0;
@@ -81,7 +85,8 @@ export class Handlers {
   #counts = { errors: 0, dropped: 0 };
 
   /** @param self the name of this program, for errors */
-  constructor(self: string, bytesMax: number) {
+  constructor(self: string, bytesMax: number, workload: Workload) {
+    this.#workload = workload;
     this.#self = self;
     this.#bytesMax = bytesMax;
   }
@@ -149,6 +154,7 @@ export class Handlers {
       });
     }
     const threw = (error: unknown): void => end.failed(this.failureOf(name, error));
+    const beganAtMillis = this.#workload.clock.monotonicMillis();
     let result: unknown;
     try {
       // Data is decoded early only for its depth, so that a refusal in a flood stays cheap.
@@ -163,12 +169,18 @@ export class Handlers {
           : topic.below?.(value, name.slice(topic.name.length), user);
       if (typeof (result as PromiseLike<unknown> | null)?.then === 'function') {
         const release = this.#hold(topic, message, depth, end);
-        this.#running.set(end, Promise.resolve(result).then(end.returned, threw).finally(release));
+        const ended = (): void => {
+          release();
+          this.#ran(topic, beganAtMillis);
+        };
+        this.#running.set(end, Promise.resolve(result).then(end.returned, threw).finally(ended));
         return;
       }
     } catch (error) {
+      this.#ran(topic, beganAtMillis);
       return threw(error);
     }
+    this.#ran(topic, beganAtMillis);
     end.returned(result);
   }
 
@@ -176,6 +188,11 @@ export class Handlers {
   failureOf(name: string, error: unknown): Failure {
     this.#counts.errors += 1;
     return failureOf(`the handler of "${name}" on ${this.#self}`, error);
+  }
+
+  #ran({ name, isUntimed }: Topic, beganAtMillis: number): void {
+    if (isUntimed) return;
+    this.#workload.ran(name, this.#workload.clock.monotonicMillis() - beganAtMillis);
   }
 
   #topicAbove(name: string): Topic | undefined {

@@ -38,8 +38,8 @@ export interface LinesOwner {
   /** The steps that describe the program to a new server. */
   introduction(epoch: number, isMove: boolean): Iterable<Step>;
   ping(): Step;
-  /** Called twice a second. */
-  tick(): void;
+  /** Called twice a second. @param delayMillis how late this call is */
+  tick(delayMillis: number): void;
   /** @returns false: the next event must wait for a later turn of the event loop */
   received(event: LineEvent): boolean;
   /** `isWritable` may have become true. */
@@ -54,6 +54,8 @@ export interface LinesOwner {
 export class Lines {
   readonly #owner: LinesOwner;
   /** Stands still while the event loop is blocked, so the program's own pauses are no silence. */
+  /** Unlike `#clock`, it goes on while the event loop is blocked. */
+  readonly #realClock: LinkDeps['clock'];
   readonly #clock: RunningClock;
   readonly #link: Link;
   /** Null: the program embeds its server, and stays with it. */
@@ -76,6 +78,7 @@ export class Lines {
   constructor(settings: ClientSettings, deps: LinkDeps, owner: LinesOwner, mayMove: boolean) {
     const { rng, targets } = deps;
     const clock = new RunningClock(deps.clock);
+    this.#realClock = deps.clock;
     const attemptTimeoutMillis = Math.max(settings.attemptTimeoutMillis, silentMillisMin);
     // With this time limit, a silent server is itself dialled again at once, in case only the
     // connection is dead. The other members would soon count the program as failed.
@@ -284,6 +287,7 @@ export class Lines {
 
   #tickLater(): void {
     this.#clock.runFor(2 * tickMillis);
+    const dueMillis = this.#realClock.monotonicMillis() + tickMillis;
     this.#timer = afterEvents(this.#clock, tickMillis, () => {
       this.#tickLater();
       const nowMillis = this.#clock.monotonicMillis();
@@ -291,7 +295,7 @@ export class Lines {
       this.#choice?.check(nowMillis);
       if (this.isWorking && !this.#choice?.lacksMajority) this.#unreachableSinceMillis = null;
       else this.#unreachableSinceMillis ??= nowMillis;
-      this.#owner.tick();
+      this.#owner.tick(this.#realClock.monotonicMillis() - dueMillis);
       const { current, next } = this.#state.stage;
       for (const line of [current, next]) line?.send(this.#owner.ping());
     });

@@ -32,6 +32,7 @@ import { encoded, topicOf } from './message-parts.ts';
 import { Observers } from './observers.ts';
 import { type Report, throttled } from './reports.ts';
 import { overloadMillis, Sends, type SentCall } from './sends.ts';
+import { Workload } from './workload.ts';
 
 /** How long a program that closes waits for its handlers, and then for its last messages,
  * milliseconds. With the stop of a server, that must fit into an orchestrator's ten seconds. */
@@ -68,6 +69,7 @@ export interface ProgramDeps extends LinkDeps {
 /** @internal */
 export class Program implements Fleet {
   readonly name: string;
+  readonly workload: Workload;
   readonly #identity: Identity;
   readonly #hello: { readonly label: string; readonly token: string; readonly startedAt: number };
   readonly #deps: ProgramDeps;
@@ -94,7 +96,8 @@ export class Program implements Fleet {
     this.#tags = identity.tags;
     this.#deps = deps;
     this.#clock = clock;
-    this.#handlers = new Handlers(this.name, deps.bytesMax);
+    this.workload = new Workload(clock);
+    this.#handlers = new Handlers(this.name, deps.bytesMax, this.workload);
     this.#lines = new Lines(settings, deps, this.#owner(), !isServer);
     const firstId = 2 ** 32 * (1 + rng.below(2 ** 15)) + rng.uint32();
     this.#sends = new Sends(this.#lines, { ...deps, firstId, waitMillis: settings.timeoutMillis });
@@ -284,9 +287,16 @@ export class Program implements Fleet {
       introduction: (epoch, isMove) => this.#introduction(epoch, isMove),
       ping: () => ({
         $case: 'ping',
-        value: { ...this.#handlers.report(), openCalls: this.#sends.size },
+        value: {
+          ...this.#handlers.report(),
+          openCalls: this.#sends.size,
+          workload: this.workload.report(),
+        },
       }),
-      tick: () => this.#sends.expire(),
+      tick: (delayMillis) => {
+        this.workload.tick(delayMillis);
+        this.#sends.expire();
+      },
       received: (event) => this.#received(event),
       writable: () => this.#sends.pump(),
       broke: () => this.#sends.disconnect(null, 'the connection to the server was lost'),

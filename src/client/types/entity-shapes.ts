@@ -115,6 +115,16 @@ export type Entity<Methods> = {
     : never;
 };
 
+/** Numbers about one method at one host, since the start. */
+export interface MethodMetrics {
+  /** Its runs, for calls and for sends. */
+  readonly callsTotal: number;
+  /** The runs that have thrown, reached their time limit, or were cancelled. */
+  readonly errorsTotal: number;
+  /** The time of all runs, with `load` and the calls that they await, but without their commits. */
+  readonly millisTotal: number;
+}
+
 /** Numbers about a set of entities, as one program sees it. */
 export interface EntitiesMetrics {
   /** The entities in this program's memory. */
@@ -124,6 +134,9 @@ export interface EntitiesMetrics {
   readonly callsTotal: number;
   readonly repeatsTotal: number;
   readonly errorsTotal: number;
+  /** The methods that have run in this program. The alarm is `(alarm)`, and all methods that the
+   * program lacks are `(unknown)`. */
+  readonly methods: Readonly<Record<string, MethodMetrics>>;
 }
 
 /** A program's part in a set of entities. It keeps the process alive until it has ended. */

@@ -49,11 +49,20 @@ export interface TopSlowRequest extends v1.TopResponse_SlowRequest {
   readonly client: TopClient;
 }
 
+/** How long a program's handlers and methods of entities take, and the delay of its event loop. */
+export interface TopWorkload extends v1.Workload {}
+
+/** A program whose own code is slow. */
+export interface TopSlowProgram extends v1.TopResponse_SlowProgram {
+  readonly workload: TopWorkload;
+}
+
 /** Who causes the load of a cluster. */
 export interface TopReport extends v1.TopResponse {
   readonly clients: readonly TopClient[];
   readonly busiest: readonly TopBusyPrefix[];
   readonly largest: readonly TopLargePrefix[];
   readonly slowest: readonly TopSlowRequest[];
+  readonly slowPrograms: readonly TopSlowProgram[];
   readonly missing: readonly { readonly server: string; readonly reason: string }[];
 }

@@ -9,7 +9,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Tags } from '../../proto/client/tags.ts';
-import type { JoinRequest_Broke } from '../../proto/generated/quorate/v1/quorate.ts';
+import type { JoinRequest_Broke, Workload } from '../../proto/generated/quorate/v1/quorate.ts';
 import type {
   AttachedProgram,
   ProgramEvent,
@@ -93,6 +93,15 @@ export class Attachment implements AttachedProgram {
 
   get isOpen(): boolean {
     return this.#state === 'open';
+  }
+
+  /** What the program has last reported. A program that blocks reports nothing until it goes on,
+   * so its silence counts as a delay. */
+  get workload(): Workload | null {
+    const workload = this.report?.workload;
+    if (!workload || !this.isOpen) return null;
+    const silentMillis = 1000 * (this.#silentSeconds - 1);
+    return { ...workload, delayMillis: Math.max(workload.delayMillis, silentMillis) };
   }
 
   // ---- from the program ----

@@ -20,6 +20,7 @@ import type {
   ProgramLink,
   ProgramReport,
   ProgramsApi,
+  ProgramWorkload,
 } from '../../replica/programs.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import { Attachment, type AttachmentHub, pairsOf } from './attachment.ts';
@@ -129,6 +130,12 @@ export class Hub implements ProgramsApi, AttachmentHub {
     return this.#directory.watch(wake);
   }
 
+  workloads(): readonly ProgramWorkload[] {
+    return [...this.#attached.values()].flatMap(({ entry: { name, user = '' }, workload }) =>
+      workload === null ? [] : { name, user, workload },
+    );
+  }
+
   /** Waits until this server's programs have moved, and all their messages have arrived.
    * @param forMillis how long it takes no programs, if it still runs then. @default for ever */
   drain(done: () => void, forMillis?: number): void {
@@ -147,7 +154,7 @@ export class Hub implements ProgramsApi, AttachmentHub {
   }
 
   usages(): readonly Usage[] {
-    const most = (field: keyof ProgramReport): number =>
+    const most = (field: 'handlerBytes' | 'openCalls'): number =>
       this.#attached.values().reduce((max, { report }) => Math.max(max, report?.[field] ?? 0), 0);
     const { bytes, overflows, bytesMax } = this.pools;
     const { inbox } = this.messenger;

@@ -10,6 +10,7 @@ import { type Client, createClient } from '../../../src/client/client.ts';
 import { ClientCore } from '../../../src/client/core.ts';
 import type { Request } from '../../../src/client/entities/protocol.ts';
 import type { SentCall } from '../../../src/client/fleet/sends.ts';
+import { Workload } from '../../../src/client/fleet/workload.ts';
 import { resolveOptions } from '../../../src/client/options.ts';
 import { decodeValue, encodeValue } from '../../../src/client/support/structured.ts';
 import type { MessageHandler } from '../../../src/client/types/fleet-shapes.ts';
@@ -35,6 +36,7 @@ interface Messaging {
   ): Promise<unknown>;
   request(name: string, topic: string, data: unknown, left: () => void): SentCall<unknown>;
   readonly unreachableMillis: number;
+  readonly workload: Workload;
 }
 
 /** One life of a program. */
@@ -87,6 +89,7 @@ export class Program {
         return answer.finally(() => timer.cancel());
       },
       request: (...request) => this.#request(...request),
+      workload: new Workload(this.clock),
       get unreachableMillis() {
         return stage.unreachableMillis(name);
       },

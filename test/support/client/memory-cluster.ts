@@ -364,6 +364,7 @@ export class MemoryCluster implements ClientDialer {
       roster: { members: { ok: true, value: [] } },
       programs: {
         attach: () => ({ code: 'BAD_REQUEST', message: 'this cluster has no programs' }),
+        workloads: () => [],
         watch: () => ({ take: () => null, stop: () => {} }),
       },
       term: 1,

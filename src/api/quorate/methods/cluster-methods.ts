@@ -13,6 +13,7 @@ import { action, toChangeMembers, toWrite } from '../../../state/commands/auth-c
 import { noKeys } from '../../../state/commands/built-commands.ts';
 import { encodeEntry } from '../../../storage/codecs/entry-codec.ts';
 import { denialOf, principalOf } from '../../auth/guarded-calls.ts';
+import { visibleMembers, withPermissions } from '../../auth/program-access.ts';
 import { type Backend, statusFor } from '../../common/api.ts';
 import { type Call, whileOpen } from '../../grpc/methods.ts';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from '../calls.ts';
@@ -48,7 +49,19 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
     statusFor(replica, call.client, denialOf(call, 'root') === null);
   return {
     status: { rule: 'status', handle: (_, call) => call.reply(statusOf(call)) },
-    members: { rule: 'user', handle: (_, call) => call.reply(statusOf(call)) },
+    members: {
+      rule: 'user',
+      handle: (_, call) => {
+        const principal = principalOf(call);
+        withPermissions(authorizer, principal, () => {
+          if (call.isClosed) return;
+          const feed = visibleMembers(authorizer, principal, () => {});
+          const programs = feed.take()?.programs.filter(({ health }) => health !== 'left') ?? [];
+          feed.stop();
+          call.reply({ ...statusOf(call), programs });
+        });
+      },
+    },
     confirmedStatus: {
       rule: 'status',
       reads: manyRows,

@@ -23,7 +23,7 @@ import { LargestPrefixes } from './largest-prefixes.ts';
 import { type MemberAnswers, memberCall } from './member-calls.ts';
 import { heaviest, mostSpecific, prefixesOf } from './prefixes.ts';
 import { Slices } from './slices.ts';
-import { topReport, topWeights } from './top-report.ts';
+import { slownessOf, slowPrograms, topReport, topWeights } from './top-report.ts';
 import { znodeVisibility } from './znode-methods.ts';
 
 const { top, disconnectClient } = v1.QuorateDefinition.methods;
@@ -45,7 +45,11 @@ type Collected = readonly [
 export function topMethods(deps: TopDeps, counted: Activity | undefined) {
   const { clock, replica } = deps;
   const activity = counted ?? new Activity(clock);
-  const askAll = memberCall(replica, top, () => topReport(activity, replica.serverHello().server));
+  const askAll = memberCall(replica, top, () => {
+    const { server } = replica.serverHello();
+    const programs = slowPrograms(replica.programs.workloads(), server);
+    return { ...topReport(activity, server), slowPrograms: programs };
+  });
   const largest = new LargestPrefixes(replica, clock);
   /** The running collection of all members' reports; null: none runs. All calls of Top share it. It
    * begins with a pause, so any number of calls cause only one report in a turn of the event
@@ -98,6 +102,9 @@ function merged(
     return mostSpecific(shown, weightOf).slice(0, limit);
   };
   const clients = answers.flatMap((answer) => answer.clients);
+  // A program that moves is at two servers for a moment.
+  const reported = answers.flatMap((answer) => answer.slowPrograms);
+  const programs = new Map(reported.map((one) => [one.name, one]));
   const slow = answers.flatMap((answer) => answer.slowest);
   const slowest = heaviest(slow, ({ millis }) => millis, limit).map((request) => {
     const name = byteText(request.name);
@@ -112,6 +119,7 @@ function merged(
     largest: first(largest ?? [], ({ bytes }) => bytes),
     isMeasuring: largest === null,
     slowest,
+    slowPrograms: heaviest(programs.values(), slownessOf, limit),
     missing,
   };
 }

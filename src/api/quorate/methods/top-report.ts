@@ -5,14 +5,17 @@
  * Invariant: the report fits into a message between servers, whatever the clients do.
  */
 
-import { topRowsMax } from '../../../base/limits.ts';
+import { topicBytesMax, topRowsMax } from '../../../base/limits.ts';
 import type { Activity, ClientMeter, Counts, KeptRequest } from '../../../base/metrics/activity.ts';
 import { byteText, textBytes } from '../../../base/text/byte-text.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
 import type {
   TopResponse_BusyPrefix as BusyPrefix,
   TopResponse_Client as Client,
+  TopResponse_SlowProgram as SlowProgram,
   TopResponse,
 } from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { ProgramWorkload } from '../../../replica/programs.ts';
 import { heaviest, prefixesOf } from './prefixes.ts';
 
 /** The longest user name in a report, characters. Longer names are cut. */
@@ -21,6 +24,10 @@ const userCharsMax = 64;
 /** The fewest sampled requests from which a rate is estimated. An estimate from fewer is mostly
  * chance. */
 const evidenceMin = 3;
+
+/** From this time on, a run or a delay makes a program slow, milliseconds. Pauses for garbage
+ * collection are shorter. */
+const slowMillis = 100;
 
 /** The values by which the rows of Top can be sorted. Prefixes have no watches, so `watches` sorts
  * them by requests. */
@@ -101,6 +108,29 @@ export function topReport(activity: Activity, server: string): Partial<TopRespon
   };
 }
 
+/** How slow a program is, milliseconds. */
+export function slownessOf({ workload }: Pick<SlowProgram, 'workload'>): number {
+  return Math.max(workload?.slowestMillis ?? 0, workload?.delayMillis ?? 0);
+}
+
+/** The slow ones among this server's programs. Their reports may hold any text and any number. */
+export function slowPrograms(all: readonly ProgramWorkload[], server: string): SlowProgram[] {
+  const slow = all.filter((one) => {
+    const { meanMillis } = one.workload;
+    return slownessOf(one) >= slowMillis && Number.isFinite(slownessOf(one) + meanMillis);
+  });
+  return heaviest(slow, slownessOf, topRowsMax).map(({ name, user, workload }) => ({
+    name,
+    user: shortUser(user),
+    server,
+    workload: { ...workload, slowest: oneLine(workload.slowest, topicBytesMax) },
+  }));
+}
+
+function shortUser(user: string): string {
+  return user.length > userCharsMax ? `${user.slice(0, userCharsMax).toWellFormed()}…` : user;
+}
+
 function firstRows<Row extends BusyPrefix | Client>(rows: readonly Row[]): Row[] {
   return [...new Set(Object.values(topWeights).flatMap((by) => heaviest(rows, by, topRowsMax)))];
 }
@@ -140,7 +170,7 @@ function identityOf({ address, connection, protocol, transport }: ClientMeter, u
   return {
     address: isClosed ? address.slice(0, address.lastIndexOf(':')) : address,
     protocol: names[protocol] ?? protocol,
-    user: user.length > userCharsMax ? `${user.slice(0, userCharsMax).toWellFormed()}…` : user,
+    user: shortUser(user),
     isClosed,
   };
 }
