@@ -67,10 +67,10 @@ test('one trace has a call, its nested calls, and its sends with their repeats',
       return inSpan('smtp', async () => {});
     },
   };
-  const { clock, all } = await counters(scripts);
+  const { clock, all, a } = await counters(scripts);
   const spans = startTraces();
   await clock.until(inSpan('request', () => all.get('order').run('checkout')));
-  await clock.pass(10_000);
+  await clock.until(a.sleep(10_000));
   const checkout = 'request > counters/run order';
   assert.equal(pathsOf(spans), [
     'request',
@@ -85,12 +85,12 @@ test('one trace has a call, its nested calls, and its sends with their repeats',
 test('calls that travel together keep their own traces, and an alarm begins one', async () => {
   const spans = startTraces();
   const scripts: Record<string, Script> = { later: (_, { setAlarm }) => setAlarm(100) };
-  const { clock, all } = await inSpan('start', () => counters(scripts, { alarm: () => {} }));
+  const { clock, all, a } = await inSpan('start', () => counters(scripts, { alarm: () => {} }));
   spans.length = 0;
   const counter = all.get('1');
   const traced = [inSpan('one', () => counter.add(1)), inSpan('two', () => counter.run('later'))];
   await clock.until(Promise.all([...traced, counter.read()]));
-  await clock.pass(2000);
+  await clock.until(a.sleep(2000));
   assert.equal(pathsOf(spans), [
     'counters/(alarm) 1',
     'counters/read 1',
