@@ -6,12 +6,12 @@
 import { CommandError, hasCode } from '../../base/errors.ts';
 import { passwordBytesMax } from '../../base/limits.ts';
 import { nodeClock } from '../../base/node-clock.ts';
-import { byteText } from '../../base/text/byte-text.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import type { Client } from '../../client/client.ts';
 import { spaces } from '../../state/commands/auth-commands.ts';
 import {
+  includesName,
   type Names,
   namesOfRange,
   permissionKinds,
@@ -19,7 +19,6 @@ import {
   validateAccess,
   validateNames,
 } from '../../state/commands/permission-names.ts';
-import { isWithin, spanOf } from '../../state/keys/key-span.ts';
 import { kind, readSize } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
 import { type CommandContext, print, printJson, warn } from '../common/context.ts';
@@ -286,7 +285,7 @@ async function warnOfAllMethods(context: CommandContext, role: string, { name }:
   const { permissions = [] } =
     (await authReport(context)).roles.find((one) => one.name === role) ?? {};
   const coversSet = ({ space, key, end }: Permission) =>
-    space === 'entities' && isWithin(byteText(name), spanOf({ key, end }));
+    space === 'entities' && includesName({ key, end }, name);
   if (permissions.some(coversSet))
     warn('this role may still call all methods: see "quorate role list"');
 }

@@ -115,16 +115,14 @@ export class Activation {
     if (this.shard.lock.signal.aborted) return { run, outcome: notHere };
     prepare?.(run);
     this.run = run;
-    const { meters, core } = this.deps;
-    const beganAt = core.clock.monotonicMillis();
-    const span = meters.spanOf(run);
+    const { span, end: measure } = this.deps.meters.begin(task, this.id);
     const invoke = () => this.#invoke(run);
     const ending = run.execute(span === null ? invoke : () => span.within(invoke));
     this.runEnded = ending;
     const end = await ending;
     this.run = null;
     const outcome = this.#outcomeOf(run, end);
-    meters.ended(run, core.clock.monotonicMillis() - beganAt, outcome, span);
+    measure(outcome, run.branch?.awaitedMillis ?? 0);
     // A method may have changed the state before it threw, even if it wrote nothing.
     if (!('result' in outcome) || run.draft.wasCleared) this.unload();
     if ('result' in outcome) {

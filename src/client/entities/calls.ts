@@ -12,6 +12,7 @@ import type { ClientCore } from '../core.ts';
 import { failureError } from '../fleet/sends.ts';
 import { decodeValue } from '../support/structured.ts';
 import { waitsForItself } from './deadlocks.ts';
+import { withGrant } from './method-topics.ts';
 import type { Ask, Final } from './open-call.ts';
 import type { Router } from './router.ts';
 import { currentRun, type Run } from './run.ts';
@@ -63,7 +64,8 @@ async function callFrom(run: Run, router: Router, askOf: () => Ask): Promise<Fin
   const isNested = isLocal && !ask.options.commitAlone;
   return branch.call({ set: names.name, id: ask.id, method: ask.method }, async () => {
     await gate.drained().catch(() => branch.runAgain('alike'));
-    return router.call(ask, { run, name, branch, isNested });
+    const outcome = await router.call(ask, { run, name, branch, isNested });
+    return 'failed' in outcome ? withGrant(outcome, run, names) : outcome;
   });
 }
 

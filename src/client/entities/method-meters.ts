@@ -9,8 +9,7 @@ import * as otel from '@opentelemetry/api';
 import type { ClientCore } from '../core.ts';
 import type { MethodMetrics } from '../types/entity-shapes.ts';
 import type { Outcome } from './protocol.ts';
-import type { Run } from './run.ts';
-import { beginSpan, type RunSpan } from './traces.ts';
+import { beginSpan, type RunSpan, type Traced } from './traces.ts';
 
 /** The bounds of the histogram's buckets, seconds. The SDK's own are meant for milliseconds. */
 const bounds = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 300];
@@ -20,6 +19,21 @@ interface Series {
   readonly name: string;
   readonly attributes: otel.Attributes;
   readonly totals: { -readonly [Key in keyof MethodMetrics]: number };
+}
+
+/** What the meters need of a task. */
+interface Measured {
+  readonly kind: Traced['kind'];
+  readonly method: string | null;
+  readonly trace?: Traced['parent'];
+}
+
+/** A run that is being measured. */
+interface Measurement {
+  /** Null: the program has no SDK for traces. */
+  readonly span: RunSpan | null;
+  /** @param awaitedMillis for how long the run has awaited other entities */
+  end(outcome: Outcome, awaitedMillis: number): void;
 }
 
 /** The meters of the methods of one set. */
@@ -51,29 +65,26 @@ export class MethodMeters {
     );
   }
 
-  /** Begins the span of a run. Null: the program has no SDK for traces. */
-  spanOf({ task, scene }: Run): RunSpan | null {
-    const { name } = this.#of(task.method);
-    return beginSpan({ kind: task.kind, name, id: scene.storage.place.id, parent: task.trace });
-  }
-
-  /** Counts a run that has ended. */
-  ended(run: Run, millis: number, outcome: Outcome, span: RunSpan | null): void {
-    const series = this.#of(run.task.method);
-    const error = 'failed' in outcome ? outcome.failed.code : null;
-    span?.end(error);
-    this.#count(series, millis, error);
-    // A method that awaits a slow entity must not make its own program look slow.
-    this.#core.program.workload.ran(series.name, millis - (run.branch?.awaitedMillis ?? 0));
+  /** Begins to measure a run of a task at the entity with this id. */
+  begin({ kind, method, trace }: Measured, id: string): Measurement {
+    const { clock, program } = this.#core;
+    const series = this.#series.get(method) ?? this.#unknown;
+    const span = beginSpan({ kind, name: series.name, id, parent: trace });
+    const beganAtMillis = clock.monotonicMillis();
+    const end: Measurement['end'] = (outcome, awaitedMillis) => {
+      const millis = clock.monotonicMillis() - beganAtMillis;
+      const error = 'failed' in outcome ? outcome.failed.code : null;
+      span?.end(error);
+      this.#count(series, millis, error);
+      // A method that awaits a slow entity must not make its own program look slow.
+      program.workload.ran(series.name, millis - awaitedMillis);
+    };
+    return { span, end };
   }
 
   /** Counts a call of a method that the host lacks. */
   lacked(): void {
     this.#count(this.#unknown, 0, 'NOT_FOUND');
-  }
-
-  #of(method: string | null): Series {
-    return this.#series.get(method) ?? this.#unknown;
   }
 
   #count({ totals, attributes }: Series, millis: number, error: string | null): void {

@@ -7,12 +7,12 @@
  */
 
 import { callMark, methodOfTopic } from '../../base/entity-names.ts';
-import { QuorateError } from '../../base/errors.ts';
+import { hasCode, QuorateError } from '../../base/errors.ts';
 import { topicBytesMax } from '../../base/limits.ts';
 import { isOneLine } from '../../base/text/one-line.ts';
 import type { Failure } from '../fleet/handlers.ts';
 import type { Names } from './names.ts';
-import type { OpenCall } from './open-call.ts';
+import type { Final, OpenCall } from './open-call.ts';
 import type { Outcome, Request } from './protocol.ts';
 import type { Run } from './run.ts';
 
@@ -106,11 +106,24 @@ export const offTopic: Outcome = {
   failed: { code: 'PERMISSION_DENIED', message: 'this topic carries only calls of its own method' },
 };
 
+const needsHost = 'a call that writes needs commitAlone, or the permission host';
+
 /** The error of a limited caller's nested call that has written. Its transaction could not store
  * the step, and could not send the notice that ends the hold. */
-export function mayNotHold({ subject, task, scene }: Run): QuorateError {
-  const grant = `quorate role grant ROLE host ${scene.deps.names.name} --on entities`;
-  const why = `it writes for a transaction of the user "${task.user}", who may not host its set`;
-  const advice = `call it with commitAlone, or run for a role of that user: ${grant}`;
-  return new QuorateError('PERMISSION_DENIED', `${subject} stored nothing: ${why}; ${advice}`);
+export function mayNotHold({ subject }: Run): QuorateError {
+  return new QuorateError('PERMISSION_DENIED', `${subject} stored nothing: ${needsHost}`);
+}
+
+/** Adds the missing grant to such an error at the caller. Only a server knows the roles of the
+ * caller's user, and it names them when it refuses a read of the set's keys. Never rejects. */
+export async function withGrant(outcome: Final, run: Run, names: Names): Promise<Final> {
+  if (!('failed' in outcome) || !outcome.failed.message.endsWith(needsHost)) return outcome;
+  const { failed } = outcome;
+  try {
+    await run.scene.deps.keys.get(names.topic, { signal: run.signal });
+  } catch (error) {
+    const message = `${failed.message}; ${(error as Error).message}`;
+    if (hasCode(error, 'PERMISSION_DENIED')) return { ...outcome, failed: { ...failed, message } };
+  }
+  return outcome;
 }

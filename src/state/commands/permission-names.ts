@@ -82,6 +82,13 @@ export function namesOfRange({ space, key, end }: NameRange): Names | null {
   return { on: kind.on, name: textBytes(rest), isPrefix: !ending };
 }
 
+/** Whether the range of a permission includes a name. */
+export function includesName({ key, end }: NameRange, name: Uint8Array): boolean {
+  const order = compareBytes(name, key);
+  if (end === null) return order === 0;
+  return order >= 0 && (end.length === 0 || compareBytes(name, end) < 0);
+}
+
 /** The access that some request needs for each action. Source: the calls of `action`. */
 const actionAccess = {
   alarms: ['write'],
@@ -95,11 +102,7 @@ const actionAccess = {
 export function neededAccess({ space, key, end }: NameRange): readonly string[] {
   if (space === 'entities') return byteText(key).includes(methodMark) ? ['call'] : ['call', 'host'];
   if (space !== 'actions') return space === 'groups' ? ['write'] : ['read', 'write'];
-  const covered = actions.filter((action) => {
-    const order = compareBytes(utf8Bytes(action), key);
-    if (end === null) return order === 0;
-    return order >= 0 && (end.length === 0 || compareBytes(utf8Bytes(action), end) < 0);
-  });
+  const covered = actions.filter((action) => includesName({ key, end }, utf8Bytes(action)));
   return [...new Set(covered.flatMap((action) => actionAccess[action]))];
 }
 

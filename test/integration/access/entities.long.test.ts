@@ -192,10 +192,10 @@ test('a host that may call one method of another set runs no other by calls or s
 
     await paste(stage, refusal);
     const held = await errorOf(cart.nest());
-    assert.match(held.message, /with commitAlone, or run .* host accounts --on entities/);
+    assert.match(held.message, /needs commitAlone, .* grant shop host accounts --on entities$/);
     await Promise.all([cart.alone(), cart.sendDeposit()]);
     await eventually('the send', async () => (await account.balance()) === 110);
-    await command(stage, 'role grant shop host accounts --on entities');
+    await paste(stage, held);
     await cart.nest();
     assert.is(await account.balance(), 111);
   }));
