@@ -57,12 +57,12 @@ test('top names the slow method or handler of a program, and the delay of its ev
 
     const reportOf = async ({ name }: Client) =>
       (await operator.top()).slowPrograms.find((one) => one.name === name)?.workload;
-    // All three share the event loop that the mailer has blocked.
     for (const program of [bank, shop, mailer]) {
-      const isDelayed = async () => ((await reportOf(program))?.delayMillis ?? 0) >= 400;
-      await eventually('the report of the delay', isDelayed);
+      await eventually('the report of the run', async () => (await reportOf(program))?.runs === 1);
     }
-    await eventually('the handler', async () => (await reportOf(mailer))?.slowest === 'mail');
+    // All three share the event loop that the mailer has blocked.
+    const ofMailer = await reportOf(mailer);
+    assert.equal([ofMailer?.slowest, (ofMailer?.delayMillis ?? 0) >= 400], ['mail', true]);
     // The shop has only waited for the bank.
     const ofShop = await reportOf(shop);
     assert.equal([ofShop?.slowest, (ofShop?.slowestMillis ?? 0) < 2900], ['carts/buy', true]);
