@@ -80,7 +80,7 @@ export function EntitySetView({ set }: { readonly set: string }): VNode {
   return (
     <>
       <Headline title={`Entities of ${shownText(set)}`}>
-        An entity is stuck if a call, its alarm or a send to it is old or fails.{' '}
+        An entity is stuck if a call, its alarm or a send to it fails, or is ten seconds late.{' '}
         <a href={href('fleet')}>All sets</a>
       </Headline>
       <ReadOnlyNote />

@@ -43,7 +43,10 @@ function Overview(): VNode {
   const count = <span class="muted">{fleet.value && counted(fleet.value.count, 'member')}</span>;
   return (
     <>
-      <Headline title="Fleet">Which programs run, and what each of them owns.</Headline>
+      <Headline title="Fleet">
+        Which programs run, and what each of them owns. Slow programs are in{' '}
+        <a href={href('top')}>Top</a>.
+      </Headline>
       <div class="toolbar">
         <SearchField label="Program, tag, owner or set" />
       </div>

@@ -36,7 +36,7 @@ type Received<T> = T extends Uint8Array
   ? string
   : {
       readonly [K in keyof T]-?: Received<
-        K extends 'status' | 'self' | 'state' | 'written' | 'since'
+        K extends 'status' | 'self' | 'state' | 'written' | 'since' | 'workload'
           ? NonNullable<T[K]>
           : Exclude<T[K], undefined>
       >;

@@ -1,8 +1,10 @@
 /**
- * The view of who causes the load of the whole cluster: clients, prefixes and slow requests.
+ * The view of who causes the load of the whole cluster: slow programs, clients, prefixes and slow
+ * requests.
  */
 
 import type { VNode } from 'preact';
+import { utf8Text } from '../../base/text/byte-text.ts';
 import { excerpt } from '../../base/text/excerpts.ts';
 import { sizeText } from '../../base/text/units.ts';
 import { Confirm, type Run } from './confirm.tsx';
@@ -18,9 +20,9 @@ import {
   Table,
   useMayWrite,
 } from './parts.tsx';
-import { go, useRoute } from './route.ts';
+import { go, href, useRoute } from './route.ts';
 import { call, type ResponseOf, useLive } from './server.ts';
-import { counted, duration, number, shown } from './text.ts';
+import { counted, duration, number, shown, shownText } from './text.ts';
 
 type Top = ResponseOf<'top'>;
 type Client = Top['clients'][number];
@@ -53,6 +55,7 @@ export function TopView(): VNode {
         {(top) => (
           <>
             <MissingServers of={top.missing} />
+            <SlowPrograms {...top} />
             <Clients {...top} />
             <Busiest {...top} />
             <Largest {...top} />
@@ -61,6 +64,39 @@ export function TopView(): VNode {
         )}
       </Answer>
     </>
+  );
+}
+
+function SlowPrograms({ slowPrograms }: Top): VNode {
+  const heads = ['Program', 'Slowest method or handler', 'Took>', 'Runs>', 'Mean>', 'Loop delay>'];
+  return (
+    <Card title="Slow programs of the last minute">
+      <Table label="List of slow programs" heads={heads} empty="No program has reported slow work.">
+        {slowPrograms.map(({ name, user, server, workload }) => (
+          <tr key={name}>
+            <th scope="row">
+              <a class="mono id" href={href('fleet', { q: utf8Text(name) })}>
+                {shownText(name)}
+              </a>
+              <small>
+                {shownText(user) || 'no login'}, at {server}
+              </small>
+            </th>
+            <td class="mono wrap">{shownText(workload.slowest) || '–'}</td>
+            <td class="number">{workload.runs > 0 ? duration(workload.slowestMillis) : '–'}</td>
+            <td class="number">{number(workload.runs)}</td>
+            <td class="number">{workload.runs > 0 ? duration(workload.meanMillis) : '–'}</td>
+            <td class="number">{duration(workload.delayMillis)}</td>
+          </tr>
+        ))}
+      </Table>
+      {slowPrograms.length > 0 && (
+        <small>
+          A long loop delay means that the program blocks its event loop, or lacks CPU, so that all
+          its work waits. Without one, the slow method waits for something outside.
+        </small>
+      )}
+    </Card>
   );
 }
 

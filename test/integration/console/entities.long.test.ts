@@ -1,8 +1,9 @@
 /**
- * The console in a real Chromium, beside a running shop: an order that hangs and one that throws
- * are found, explained and put right. The tests build on each other.
+ * The console in a real Chromium, beside a running shop: an order that hangs, one that throws and
+ * a slow program are found and explained. The tests build on each other.
  */
 
+import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
@@ -23,6 +24,7 @@ function hostOrders() {
         storage.put('total', total);
         storage.put('notes', new Map([[markup, 1n]]));
       },
+      pack: () => setTimeout(1000),
       pay: () => new Promise<void>(() => {}),
       remind: (_, inMillis: number, { setAlarm }) => setAlarm(inMillis),
     },
@@ -59,6 +61,15 @@ visit('a set leads to its entities, by prefix and in pages', async ({ lacks, ope
   await sees(String(shop.name));
 });
 
+visit('Top names the slow program, and its slowest method', async ({ open, row }) => {
+  await orders.get('100').pack();
+  await open('top');
+  await row('orders/pack')
+    .getByRole('link', { name: String(shop.name) })
+    .click();
+  await row('1 program').waitFor();
+});
+
 visit('a method that hangs is shown with the calls behind it, and cancelled', async (hands) => {
   const { agree, button, open, sees } = hands;
   const paying = orders
@@ -89,6 +100,9 @@ visit('an alarm that throws is found among the stuck, with its stack, and rung',
   await page.locator('pre', { hasText: 'printReminder' }).waitFor();
   await sees(`out of paper ${markup}`);
   assert.equal([await findingsOf(page), await page.locator('main img').count()], [[], 0]);
+  await page.setViewportSize({ width: 390, height: 800 });
+  assert.is(await page.evaluate('document.documentElement.scrollWidth'), 390);
+  await page.setViewportSize({ width: 1280, height: 860 });
   isPrinterBroken = false;
   await client.ringEntity('orders', '118');
   await row('reminded').waitFor();
