@@ -95,7 +95,7 @@ function Actions({ set, id, entity }: Place & { readonly entity: Entity }): VNod
 function Details({ set, id, entity }: Place & { readonly entity: Entity }): VNode {
   const { owner, shard, activity, warning, alarm, lastError, damagedKeys } = entity;
   const effect =
-    owner === null ? 'Its calls, alarm and sends wait for a host, and so do actions. ' : '';
+    owner === null ? 'Its alarm and sends wait for a host, and actions need one. ' : '';
   const warnings = [
     ...(warning ? [`${sentence(shownText(warning))} ${effect}Only what is stored is shown.`] : []),
     ...damagedKeys.map((key) => `The key ${shownText(key)} cannot be decoded.`),

@@ -192,4 +192,11 @@ test('an outage stays in the timeline after its end, though its witness restarte
   await sees(/server2 has not found a leader since its start.*no writes until/);
 });
 
+test('the load names a member that was removed', async () => {
+  await hands.open('load');
+  await hands.sees('server4 does not answer');
+  await client.removeMember('server4');
+  await hands.sees('server4 was removed');
+});
+
 test.run();
