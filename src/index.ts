@@ -6,21 +6,6 @@
 // Without this reference, a program that lacks the types of Node would not know `AsyncDisposable`.
 /// <reference lib="esnext.disposable" preserve="true" />
 
-export type {
-  AddResult,
-  AppendOpResult,
-  DeleteRangeResult,
-  GroupState,
-  KeyResult,
-  KeyValue,
-  PutResult as PutOpResult,
-  RangeResult,
-  Retention,
-  SortTarget,
-  StreamState,
-  StreamView,
-  TxnResult,
-} from './base/data.ts';
 export {
   type ErrorCode,
   type ErrorDetails,
@@ -28,7 +13,6 @@ export {
   QuorateError,
   type Retry,
 } from './base/errors.ts';
-export type { LeaseId } from './base/lease-id.ts';
 export type { Log, LogFields } from './base/log.ts';
 export type { Lease } from './client/calls/lease.ts';
 export type { Leadership, Lock } from './client/calls/lock-calls.ts';
@@ -46,7 +30,22 @@ export type * from './client/types/member-shapes.ts';
 export type * from './client/types/shard-shapes.ts';
 export type * from './client/types/top-shapes.ts';
 export { asJson, asText } from './client/values.ts';
-export type { CertificateExpiry } from './proto/client/certificate-expiry.ts';
+export type {
+  AddResult,
+  AppendOpResult,
+  DeleteRangeResult,
+  GroupState,
+  KeyResult,
+  KeyValue,
+  PutResult as PutOpResult,
+  RangeResult,
+  Retention,
+  SortTarget,
+  StreamState,
+  StreamView,
+  TxnResult,
+} from './model/data.ts';
+export type { LeaseId } from './model/lease-id.ts';
 export type {
   BackupStatus,
   ClusterStatus,
@@ -70,10 +69,11 @@ export type {
   WhyReport,
 } from './proto/client/client-messages.ts';
 export type { ClusterMember, MemberEvent } from './proto/client/member-events.ts';
-export type { DiskFitness, Problem } from './proto/client/problems.ts';
-export type { Tags } from './proto/client/tags.ts';
 export { createServer, type ServerOptions } from './server/embed.ts';
 export type { ReadyOptions } from './server/readiness.ts';
 export type { Server } from './server/server.ts';
 export type { ServerConfig } from './server/settings/config.ts';
 export type { ServerEnd, StopOptions } from './server/stopping.ts';
+export type { CertificateExpiry } from './wire/status/certificate-expiry.ts';
+export type { DiskFitness, Problem } from './wire/status/problems.ts';
+export type { Tags } from './wire/status/tags.ts';

@@ -37,7 +37,7 @@ import {
   shardValueBytesMax,
   streamNameBytesMax,
   topRowsDefault,
-} from '../base/limits.ts';
+} from '../model/limits.ts';
 import type { Consistency, PrefixPosition } from '../proto/client/client-messages.ts';
 import {
   actions,

@@ -7,8 +7,8 @@
 import { hash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
 import { hasCode, QuorateError } from '../base/errors.ts';
-import { progressBytes } from '../base/limits.ts';
 import type { Rng } from '../base/rng.ts';
+import { progressBytes } from '../model/limits.ts';
 import { callOf, type EncodedCall, methods } from '../proto/client/api.ts';
 import type { Login } from '../proto/client/client-messages.ts';
 import type { ClientDialer } from '../transport/transport.ts';

@@ -17,10 +17,10 @@ import {
 } from '../base/arguments.ts';
 import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.ts';
 import { invalidInput, type QuorateError } from '../base/errors.ts';
-import { loginBytesMax } from '../base/limits.ts';
-import { changedTags } from '../proto/client/tags.ts';
+import { loginBytesMax } from '../model/limits.ts';
 import { labelPattern } from '../transport/network/program-name.ts';
 import type { ClientDialer } from '../transport/transport.ts';
+import { changedTags } from '../wire/status/tags.ts';
 import { signal } from './arguments.ts';
 import { defaultTargets } from './default-targets.ts';
 import type { JoinOptions } from './types/fleet-shapes.ts';

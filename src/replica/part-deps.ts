@@ -5,8 +5,8 @@
 
 import type { BaseDeps } from '../base/base-deps.ts';
 import type { RaftCore } from '../raft/core.ts';
+import type { Outcome } from '../serving/api.ts';
 import type { Reply } from '../state/commands/commands.ts';
-import type { Outcome } from './api.ts';
 import type { Driver, Refs } from './consensus/driver.ts';
 
 /** The size and free space of the disk that holds the data directory. */

@@ -11,9 +11,9 @@
 
 import type { BaseDeps } from '../base/base-deps.ts';
 import type { ErrorInfo } from '../base/errors.ts';
-import { leasesMax } from '../base/limits.ts';
 import type { Usage } from '../base/metrics/usage.ts';
 import type { Rng } from '../base/rng.ts';
+import { leasesMax } from '../model/limits.ts';
 import { RaftCore, type RaftOptions } from '../raft/core.ts';
 import type { Role } from '../raft/effects.ts';
 import type { Message } from '../raft/messages.ts';
@@ -27,6 +27,14 @@ import {
   noMember,
   type Term,
 } from '../raft/types.ts';
+import type { CommandOutcome, ReplicaApi } from '../serving/api.ts';
+import { Keepalives, LeaseManager } from '../serving/leases/lease-manager.ts';
+import { RetentionAlarm } from '../serving/quota/retention-alarm.ts';
+import { type StateBounds, StateQuota, type StateQuotaDeps } from '../serving/quota/state-quota.ts';
+import { ReadHolds } from '../serving/reads/read-holds.ts';
+import { RecordReader } from '../serving/reads/record-reader.ts';
+import { AuthUpgrade, type AuthUpgradeDeps } from '../serving/users/auth-upgrade.ts';
+import { PendingAuth } from '../serving/users/pending-auth.ts';
 import type { Reply } from '../state/commands/commands.ts';
 import type { Machine } from '../state/machine.ts';
 import { sessionsMax } from '../state/sessions/sessions.ts';
@@ -35,10 +43,8 @@ import type { Halt } from '../storage/codecs/notes-codec.ts';
 import type { LogStore, WriteTimes } from '../storage/log/log-store.ts';
 import type { RecordSource, StateHash } from '../transport/messages/member-record.ts';
 import type { Channel, PeerId, Transport } from '../transport/transport.ts';
-import type { CommandOutcome, ReplicaApi } from './api.ts';
 import { guardedReads } from './checkpoints/guarded-store.ts';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.ts';
-import { AuthUpgrade, type AuthUpgradeDeps } from './consensus/auth-upgrade.ts';
 import {
   Driver,
   type DriverEvents,
@@ -46,7 +52,6 @@ import {
   type Refs,
   type RejectedRequest,
 } from './consensus/driver.ts';
-import { PendingAuth } from './consensus/pending-auth.ts';
 import { Reads } from './consensus/reads.ts';
 import { isKeepalive, Requests } from './consensus/requests.ts';
 import { RoundTripTracker } from './consensus/round-trip-tracker.ts';
@@ -55,15 +60,10 @@ import { closeOpened, type DataDirectory, type OpenedLog } from './data-director
 import { DiskAlarm, type DiskNews } from './health/disk-alarm.ts';
 import { FullMembers } from './health/full-members.ts';
 import { HistoryGuard } from './health/history-guard.ts';
-import { RetentionAlarm } from './health/retention-alarm.ts';
 import { StateCheck, strangeState } from './health/state-check.ts';
-import { type StateBounds, StateQuota, type StateQuotaDeps } from './health/state-quota.ts';
-import { Keepalives, LeaseManager } from './leases/lease-manager.ts';
 import { ForwardedQueue } from './links/forwarded-queue.ts';
 import { MemberLinks } from './links/member-links.ts';
 import type { Peers } from './links/peers.ts';
-import { ReadHolds } from './reads/read-holds.ts';
-import { RecordReader } from './reads/record-reader.ts';
 import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshots/member-snapshots.ts';
 
 /** Settings of a replica. */

@@ -8,7 +8,7 @@ import { having, optionsOf } from '../base/arguments.ts';
 import { QuorateError } from '../base/errors.ts';
 import { nodeClock } from '../base/node-clock.ts';
 import { abortReason, until } from '../client/support/abort.ts';
-import type { ReplicaApi } from '../replica/api.ts';
+import type { ReplicaApi } from '../serving/api.ts';
 import { noKeys } from '../state/commands/built-commands.ts';
 import type { Supervisor } from './supervisor.ts';
 

@@ -17,7 +17,7 @@ import {
 } from '../proto/client/api.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import { BatchRequest, StatusResponse } from '../proto/generated/quorate/v1/quorate.ts';
-import { encode } from '../proto/protobuf.ts';
+import { encode } from '../wire/protobuf.ts';
 
 /** Time limit for the answer of one server, milliseconds. */
 const answerMillisMax = 2000;

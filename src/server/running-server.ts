@@ -22,7 +22,6 @@ import {
   type ClusterNodeOptions,
 } from '../cluster/wiring/cluster-node.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
-import type { Tags } from '../proto/client/tags.ts';
 import type { Membership } from '../raft/types.ts';
 import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
 import type { OpenedLog } from '../replica/data-directory.ts';
@@ -32,6 +31,7 @@ import { createTransport } from '../transport/libp2p/connections/libp2p-transpor
 import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
 import { createSigner } from '../transport/libp2p/signer.ts';
 import type { ClientStream } from '../transport/transport.ts';
+import type { Tags } from '../wire/status/tags.ts';
 import { newTokenKey } from './auth/node-logins.ts';
 import type { Security } from './auth/security.ts';
 import type { NotedStart } from './cluster-note/lost-data.ts';

@@ -12,10 +12,10 @@
 
 import type { UsageSource } from '../base/metrics/usage.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
-import type { Tags } from '../proto/client/tags.ts';
 import type { Neighbour } from '../transport/messages/greeting.ts';
 import type { KeptSecret } from '../transport/network/kept-secrets.ts';
 import type { ClientStream } from '../transport/transport.ts';
+import type { Tags } from '../wire/status/tags.ts';
 import type { Handover, ServerEnd } from './stopping.ts';
 
 /** What a server passes on to itself when it restarts within its process. */

@@ -11,7 +11,7 @@ import {
   type Variant,
   type Variants,
 } from '../base/encoding/format.ts';
-import type { SessionTag } from '../base/sessions/session-tag.ts';
+import type { SessionTag } from '../model/sessions/session-tag.ts';
 
 /**
  * The effect of a command on disk and memory use. When space runs out, a leader must still accept

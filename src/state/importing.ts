@@ -8,10 +8,10 @@
  * the import throws StateRowError.
  */
 
-import type { KeyValue } from '../base/data.ts';
-import { formatLeaseId, type LeaseId } from '../base/lease-id.ts';
-import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../base/limits.ts';
 import { byteText } from '../base/text/byte-text.ts';
+import type { KeyValue } from '../model/data.ts';
+import { formatLeaseId, type LeaseId } from '../model/lease-id.ts';
+import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../model/limits.ts';
 import type { LogBase } from '../raft/types.ts';
 import { Machine, MachineParts } from './machine.ts';
 import { numbersBehind } from './new-cluster.ts';

@@ -9,10 +9,12 @@
  */
 
 import { assert } from '../base/assert.ts';
-import type { KeyResult, StreamState } from '../base/data.ts';
 import type { ErrorInfo } from '../base/errors.ts';
-import { keyAnswerBytesMax } from '../base/limits.ts';
-import type { SessionTag } from '../base/sessions/session-tag.ts';
+import { Members } from '../machine/members.ts';
+import { PolicySettings } from '../machine/policy-settings.ts';
+import type { KeyResult, StreamState } from '../model/data.ts';
+import { keyAnswerBytesMax } from '../model/limits.ts';
+import type { SessionTag } from '../model/sessions/session-tag.ts';
 import type { Configuration, ConfigurationAt, Index, LogBase, Term } from '../raft/types.ts';
 import { Auth } from './auth/auth.ts';
 import { LeaseHolders } from './auth/lease-holders.ts';
@@ -21,8 +23,6 @@ import { WriteRates } from './auth/write-rates.ts';
 import { Alarms } from './cluster/alarms.ts';
 import { type ClusterStage, Lifecycle } from './cluster/lifecycle.ts';
 import { MemberListings } from './cluster/member-listings.ts';
-import { Members } from './cluster/members.ts';
-import { PolicySettings } from './cluster/policy-settings.ts';
 import type { AuthView, Caller } from './commands/auth-commands.ts';
 import { needOf } from './commands/built-commands.ts';
 import type { Alarm, Listings } from './commands/cluster-commands.ts';

@@ -10,7 +10,7 @@
  * Source: docs/adr/0032.
  */
 
-import { revisionSkippedMax } from '../base/limits.ts';
+import { revisionSkippedMax } from '../model/limits.ts';
 import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.ts';
 import { table } from './rows/tables.ts';
 import type { HistoryRow, StateRow } from './snapshots/state-rows.ts';

@@ -10,7 +10,7 @@ import { batchResponseOf } from '../../src/proto/client/api.ts';
 import { BatchRequest, Session } from '../../src/proto/generated/quorate/v1/quorate.ts';
 import { batchHeaders } from '../../src/proto/grpc/batch-headers.ts';
 import { MessageSplitter, prefixOf } from '../../src/proto/grpc/message-splitter.ts';
-import { decode, encode, type Writable } from '../../src/proto/protobuf.ts';
+import { decode, encode, type Writable } from '../../src/wire/protobuf.ts';
 import { joined } from './chance.ts';
 
 /** How long calls may wait before the client cancels them, milliseconds. */

@@ -6,12 +6,12 @@
 import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
 import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.ts';
-import { encode } from '../../src/proto/protobuf.ts';
 import {
   clientProtocol,
   clientTls,
   offerOf,
 } from '../../src/transport/network/client-encryption.ts';
+import { encode } from '../../src/wire/protobuf.ts';
 import { RandomRequests } from '../support/zookeeper/random-requests.ts';
 import { helloFrame } from '../support/zookeeper/zk-client.ts';
 import { type Request, sized, encodeRequest as zkFrame } from '../support/zookeeper/zk-codec.ts';

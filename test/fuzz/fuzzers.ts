@@ -8,8 +8,8 @@
 import { createContext, Script } from 'node:vm';
 import { silentLog } from '../../src/base/log.ts';
 import { nodeClock } from '../../src/base/node-clock.ts';
-import { decode, ProtobufError } from '../../src/proto/protobuf.ts';
 import { nodeLogins } from '../../src/server/auth/node-logins.ts';
+import { decode, ProtobufError } from '../../src/wire/protobuf.ts';
 import * as binary from './binary-inputs.ts';
 import { Chance } from './chance.ts';
 import { FuzzedServer, type Input, type Protection, type Way } from './fuzzed-server.ts';

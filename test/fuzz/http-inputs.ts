@@ -10,9 +10,9 @@ import type { Method } from '../../src/api/grpc/methods.ts';
 import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.ts';
 import { calls } from '../../src/console/backend/console-front.ts';
 import { descriptors } from '../../src/proto/descriptors.ts';
-import type { MessageType } from '../../src/proto/protobuf.ts';
 import type { ServerConfig } from '../../src/server/settings/config.ts';
 import { apisOf } from '../../src/server/settings/http-settings.ts';
+import type { MessageType } from '../../src/wire/protobuf.ts';
 import {
   frame,
   frameFlag,

@@ -15,7 +15,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-write-repeated-in-a-new-session',
-    file: 'src/base/sessions/session-sender.ts',
+    file: 'src/model/sessions/session-sender.ts',
     from: '    if (this.#endsFor === null) this.#closeGaps();\n    else this.end(this.#endsFor);',
     to: "    for (const open of this.writes) open.mayBeApplied = open.isApplied;\n    this.end('');",
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },

@@ -95,7 +95,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'busy-line-dead-for-its-server',
-    file: 'src/cluster/messages/attachment.ts',
+    file: 'src/serving/messages/attachment.ts',
     from: 'if (receivedBytes > this.#receivedBytes) this.heard();',
     to: '',
     killer: { ...hardNetworks, test: 'a slow network alone' },
@@ -111,15 +111,15 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'flood-never-pauses',
-    file: 'src/cluster/messages/outbox.ts',
+    file: 'src/serving/messages/outbox.ts',
     from: 'if (this.#waitingBytes >= floodBytes) this.#brake.sent();',
     to: '',
-    killer: { file: 'unit/cluster/messages/streams.test.ts', test: 'a flood pauses after slow' },
+    killer: { file: 'unit/serving/messages/streams.test.ts', test: 'a flood pauses after slow' },
     why: 'a flood on a busy machine delays all writes, until leases expire',
   },
   {
     name: 'hole-in-a-stream-not-reported',
-    file: 'src/cluster/messages/inbox.ts',
+    file: 'src/serving/messages/inbox.ts',
     from: "this.#ready.push([source, 'gap']);",
     to: '',
     killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'under faults' },
@@ -127,7 +127,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'programs-of-a-lost-server-stay',
-    file: 'src/cluster/messages/exchange.ts',
+    file: 'src/serving/messages/exchange.ts',
     from: "if (is?.health !== 'unknown') directory.serverLost(peer);",
     to: '',
     killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'dies with its server' },
@@ -151,7 +151,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'programs-of-two-users-in-one-message',
-    file: 'src/transport/messages/program-notices.ts',
+    file: 'src/serving/messages/program-notices.ts',
     from: 'if (hasOtherUser || batch',
     to: 'if (batch',
     killer: { file: 'integration/access/topics.long.test.ts', test: 'have the user that' },

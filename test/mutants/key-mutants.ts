@@ -82,7 +82,7 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/state/keys/key-scan.ts',
     from: 'this.#revision + 1 < keys.sweptRevision',
     to: 'false',
-    killer: { file: 'unit/replica/reads/read-holds.test.ts', test: 'within an hour' },
+    killer: { file: 'unit/serving/reads/read-holds.test.ts', test: 'within an hour' },
     why: 'a range lacks keys that a compaction removed while it was read',
   },
   {
@@ -148,11 +148,11 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'future-told-early',
     traps: [54],
-    file: 'src/replica/watches/watcher-group.ts',
+    file: 'src/serving/watches/watcher-group.ts',
     from: 'if (modRevision < this.next) return false;',
     to: '',
     killer: {
-      file: 'unit/replica/watches/key-watches.long.test.ts',
+      file: 'unit/serving/watches/key-watches.long.test.ts',
       test: 'trap 54: a watch of the future hears nothing before',
     },
     why: 'a server that is behind sends events from before the start of a watch (etcd #20221)',
@@ -160,11 +160,11 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'swept-under-the-watches',
     traps: [54],
-    file: 'src/replica/watches/key-watches.ts',
+    file: 'src/serving/watches/key-watches.ts',
     from: '?.hold(this.#live.next)',
     to: '?.hold(Number.POSITIVE_INFINITY)',
     killer: {
-      file: 'unit/replica/watches/key-watches.long.test.ts',
+      file: 'unit/serving/watches/key-watches.long.test.ts',
       test: 'trap 54: a compaction takes nothing from',
     },
     why: 'a compaction removes changes before current watches get them (etcd #19179)',
@@ -172,11 +172,11 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'compacted-skipped-in-silence',
     traps: [54],
-    file: 'src/replica/watches/key-watches.ts',
+    file: 'src/serving/watches/key-watches.ts',
     from: 'if (group.next >= oldest) return;',
     to: 'if (group.next >= 0) return;',
     killer: {
-      file: 'unit/replica/watches/key-watches.long.test.ts',
+      file: 'unit/serving/watches/key-watches.long.test.ts',
       test: 'trap 54: a compaction takes nothing from',
     },
     why: 'a watch of a compacted revision skips events without an error',
@@ -184,11 +184,11 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'part-taken-for-the-whole',
     traps: [54],
-    file: 'src/replica/watches/watcher-group.ts',
+    file: 'src/serving/watches/watcher-group.ts',
     from: 'rows, !isThrough',
     to: 'rows, false',
     killer: {
-      file: 'unit/replica/watches/key-watches.long.test.ts',
+      file: 'unit/serving/watches/key-watches.long.test.ts',
       test: 'trap 54: a revision too large for a message',
     },
     why: 'a watch delivers a part of a transaction as a whole revision',
@@ -196,33 +196,33 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'old-watches-wait',
     traps: [54],
-    file: 'src/replica/watches/key-watches.ts',
+    file: 'src/serving/watches/key-watches.ts',
     from: 'if (this.#live.next <= beganAnewAt) this.renewed();\n    else if',
     to: 'if',
     killer: {
-      file: 'unit/replica/watches/key-watches.long.test.ts',
+      file: 'unit/serving/watches/key-watches.long.test.ts',
       test: 'trap 54: who comes from a lost cluster is told so',
     },
     why: 'a watch from before a restore or force-new-cluster misses changes without an error',
   },
   {
     name: 'large-deletion-misses-a-watch-around',
-    file: 'src/replica/watches/watcher-group.ts',
+    file: 'src/serving/watches/watcher-group.ts',
     from: 'watch.hasKey(from) || ',
     to: '',
     killer: {
-      file: 'unit/replica/watches/key-watches.long.test.ts',
+      file: 'unit/serving/watches/key-watches.long.test.ts',
       test: 'a large deletion reaches each watch',
     },
     why: 'the watch of a prefix is not told that a part of it was deleted',
   },
   {
     name: 'watch-reads-a-swept-revision',
-    file: 'src/replica/watches/key-watches.ts',
+    file: 'src/serving/watches/key-watches.ts',
     from: 'Math.max(store.compactedRevision, store.sweptRevision)',
     to: 'store.compactedRevision',
     killer: {
-      file: 'unit/replica/watches/key-watches.long.test.ts',
+      file: 'unit/serving/watches/key-watches.long.test.ts',
       test: 'a large revision outlasts',
     },
     why: 'a watch reads a revision whose rows are already removed, and misses deletions',

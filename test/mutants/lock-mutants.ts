@@ -9,11 +9,11 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'follower-counts-for-itself',
     traps: [35],
-    file: 'src/replica/leases/lease-manager.ts',
+    file: 'src/serving/leases/lease-manager.ts',
     from: 'this.#time.continueFrom(time);',
     to: '',
     killer: {
-      file: 'unit/replica/leases/lease-manager.test.ts',
+      file: 'unit/serving/leases/lease-manager.test.ts',
       test: 'trap 35: no lease ends before its time',
     },
     why: 'a new leader does not continue the lease time of the log, so leases end early',
@@ -32,7 +32,7 @@ export const lockMutants: readonly Mutant[] = [
   },
   {
     name: 'no-grace-after-an-election',
-    file: 'src/replica/leases/lease-manager.ts',
+    file: 'src/serving/leases/lease-manager.ts',
     from: 'if (outageMillis === 0) return 0;',
     to: 'if (outageMillis >= 0) return 0;',
     killer: { file: 'sim/scenarios/lease-outages.long.test.ts', test: 'only a follower survives' },
@@ -51,7 +51,7 @@ export const lockMutants: readonly Mutant[] = [
   },
   {
     name: 'time-without-a-leader-counts',
-    file: 'src/replica/leases/time-counter.ts',
+    file: 'src/serving/leases/time-counter.ts',
     from: 'this.#isOutage ? 0 : stepMillis',
     to: 'stepMillis',
     killer: { file: 'sim/scenarios/lease-outages.long.test.ts', test: 'only the leader survives' },
@@ -59,11 +59,11 @@ export const lockMutants: readonly Mutant[] = [
   },
   {
     name: 'monotonic-jump-counts',
-    file: 'src/replica/leases/time-counter.ts',
+    file: 'src/serving/leases/time-counter.ts',
     from: 'Math.min(passedMillis, stepMillisMax)',
     to: 'passedMillis',
     killer: {
-      file: 'unit/replica/leases/lease-manager.test.ts',
+      file: 'unit/serving/leases/lease-manager.test.ts',
       test: 'a monotonic clock that jumps',
     },
     why: 'one broken clock ends all leases, and trims young records',

@@ -325,7 +325,7 @@ export const membershipMutants: readonly Mutant[] = [
   },
   {
     name: 'verdict-counts-full-disks',
-    file: 'src/proto/client/fit-members.ts',
+    file: 'src/wire/status/fit-members.ts',
     from: "store: 'full'",
     to: "store: 'dead'",
     killer: { file: 'sim/scenarios/verdict.long.test.ts', test: 'two disks are full' },
@@ -333,7 +333,7 @@ export const membershipMutants: readonly Mutant[] = [
   },
   {
     name: 'any-word-lets-back',
-    file: 'src/state/cluster/may-rejoin.ts',
+    file: 'src/machine/may-rejoin.ts',
     from: '  return reason.endsWith(mark);\n',
     to: '  return reason.includes(mark);\n',
     killer: { file: 'unit/state/cluster/members.test.ts', test: 'who may come back by itself' },

@@ -362,7 +362,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-raised-before-the-log-is-applied',
-    file: 'src/replica/consensus/auth-upgrade.ts',
+    file: 'src/serving/users/auth-upgrade.ts',
     from: 'this.isDue || (machine.appliedTerm < term && machine.appliedIndex < inheritedIndex)',
     to: 'this.isDue',
     killer: { file: 'sim/scenarios/older-users.long.test.ts', test: 'stay limited' },

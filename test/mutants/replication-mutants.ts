@@ -169,7 +169,7 @@ export const replicationMutants: readonly Mutant[] = [
   {
     name: 'version-raised-without-all',
     traps: [46],
-    file: 'src/state/cluster/version-outlook.ts',
+    file: 'src/machine/version-outlook.ts',
     from: '  const common = Math.min(...known);\n',
     to: '  const common = known.toSorted((a, b) => b - a)[known.length >> 1] as number;\n',
     killer: { file: 'unit/replica/consensus/version-gate.test.ts', test: 'trap 46' },

@@ -136,10 +136,10 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'stale-read-while-joining',
-    file: 'src/replica/reads/local-reads.ts',
+    file: 'src/serving/reads/local-reads.ts',
     from: 'member.isBehindJoin ?',
     to: 'false ?',
-    killer: { file: 'unit/replica/reads/local-reads.test.ts', test: 'that is joining' },
+    killer: { file: 'unit/serving/reads/local-reads.test.ts', test: 'that is joining' },
     why: 'a joining server answers stale reads from an empty state, so a backup is empty',
   },
   {
@@ -202,7 +202,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'unknown-outcome-written-again',
-    file: 'src/base/sessions/session-sender.ts',
+    file: 'src/model/sessions/session-sender.ts',
     from: 'const writes = this.writes.drain();\n    for (const write of writes) if',
     to: 'const writes = this.writes.drain();\n    for (const write of writes) write.mayBeApplied = write.isApplied;\n    for (const write of writes) if',
     killer: {
@@ -221,7 +221,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'doubtful-write-renumbered',
-    file: 'src/base/sessions/session-sender.ts',
+    file: 'src/model/sessions/session-sender.ts',
     from: "else if (errorTable[code].retry === 'session') write.mayBeApplied = true;",
     to: '',
     killer: { file: 'unit/api/common/server-session.test.ts', test: 'fails only with TIMEOUT' },
@@ -237,7 +237,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'doubtful-sequence-reused',
-    file: 'src/base/sessions/session-sender.ts',
+    file: 'src/model/sessions/session-sender.ts',
     from: 'isSkipped && at >= unusedFrom',
     to: 'isSkipped',
     killer: {
@@ -256,10 +256,10 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'shared-writes-overtaken',
-    file: 'src/replica/consensus/combiner.ts',
+    file: 'src/serving/combiner.ts',
     from: 'this.flush();\n      return this.#deps.send(command, answer);',
     to: 'return this.#deps.send(command, answer);',
-    killer: { file: 'unit/replica/consensus/combiner.test.ts', test: 'does not overtake' },
+    killer: { file: 'unit/serving/combiner.test.ts', test: 'does not overtake' },
     why: 'a large write reaches the log before the small one that came before it',
   },
   {
@@ -291,10 +291,10 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'shared-appends-reordered',
-    file: 'src/replica/consensus/combiner.ts',
+    file: 'src/serving/combiner.ts',
     from: 'stream < before || ',
     to: '',
-    killer: { file: 'unit/replica/consensus/combiner.test.ts', test: 'streams of rising names' },
+    killer: { file: 'unit/serving/combiner.test.ts', test: 'streams of rising names' },
     why: "a follow of a prefix gets a client's records in another order than it has appended them",
   },
   {

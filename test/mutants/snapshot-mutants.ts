@@ -20,7 +20,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'snapshot-without-members',
     traps: [45],
-    file: 'src/state/cluster/members.ts',
+    file: 'src/machine/members.ts',
     from: 'rowsOf(this.#tombstones, this.#tombstones.length, [...this.#history])',
     to: 'rowsOf(this.#tombstones, 0, this.#history.slice(-1))',
     killer: {
@@ -69,7 +69,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/state/keys/frozen-keys.ts',
     from: 'this.#keys.sweptRevision > this.historyFrom',
     to: 'false',
-    killer: { file: 'unit/replica/reads/read-holds.test.ts', test: 'within an hour' },
+    killer: { file: 'unit/serving/reads/read-holds.test.ts', test: 'within an hour' },
     why: 'a snapshot lacks keys that a compaction removed while it was read',
   },
   {
@@ -120,10 +120,10 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'view-fills-the-disk',
-    file: 'src/replica/reads/read-holds.ts',
+    file: 'src/serving/reads/read-holds.ts',
     from: 'this.#deps.rows.endViews(isShort);',
     to: '',
-    killer: { file: 'unit/replica/reads/read-holds.test.ts', test: 'a view ends before' },
+    killer: { file: 'unit/serving/reads/read-holds.test.ts', test: 'a view ends before' },
     why: 'one slow reader fills the disks of the voters, and the cluster accepts no writes',
   },
   {

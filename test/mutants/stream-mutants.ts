@@ -115,7 +115,7 @@ export const streamMutants: readonly Mutant[] = [
   },
   {
     name: 'trimmed-skipped-in-silence',
-    file: 'src/replica/reads/record-reader.ts',
+    file: 'src/serving/reads/record-reader.ts',
     from: 'if (from.seq !== 0 && from.seq < firstSeq) {',
     to: 'if (from.seq < 0) {',
     killer: {
@@ -126,7 +126,7 @@ export const streamMutants: readonly Mutant[] = [
   },
   {
     name: 'prefix-follow-skips-a-trim',
-    file: 'src/replica/reads/prefix-reader.ts',
+    file: 'src/serving/reads/prefix-reader.ts',
     from: 'trim.index > beganAt && trim.recordIndex >= index',
     to: 'trim.index < 0',
     killer: {
@@ -137,7 +137,7 @@ export const streamMutants: readonly Mutant[] = [
   },
   {
     name: 'prefix-follow-repeats-an-entry',
-    file: 'src/replica/reads/prefix-reader.ts',
+    file: 'src/serving/reads/prefix-reader.ts',
     from: 'stream < last.stream ? last.index + 1 : last.index',
     to: 'last.index',
     killer: {
@@ -167,11 +167,11 @@ export const streamMutants: readonly Mutant[] = [
   },
   {
     name: 'cut-answer-called-complete',
-    file: 'src/replica/reads/record-reader.ts',
+    file: 'src/serving/reads/record-reader.ts',
     from: 'const complete = records.length === wanted;',
     to: 'const complete = true;',
     killer: {
-      file: 'unit/replica/reads/record-reader.test.ts',
+      file: 'unit/serving/reads/record-reader.test.ts',
       test: 'an answer is complete unless',
     },
     why: 'a read that was cut short is reported as complete',

@@ -7,11 +7,10 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
-import { formatLeaseId } from '../../base/lease-id.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import { KeyedTokenBucket } from '../../base/token-bucket.ts';
-import type { OperatorRequest } from '../../proto/client/operator-methods.ts';
-import type { Outcome } from '../../replica/api.ts';
+import { formatLeaseId } from '../../model/lease-id.ts';
+import type { Outcome } from '../../serving/api.ts';
 import type {
   Access,
   AuthChange,
@@ -21,6 +20,7 @@ import type {
 } from '../../state/commands/auth-commands.ts';
 import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.ts';
 import type { Command, Reply } from '../../state/commands/commands.ts';
+import type { OperatorRequest } from '../../wire/operator-methods.ts';
 import type { WriteAnswer } from '../common/server-session.ts';
 import type { LoginOptions } from './logins.ts';
 

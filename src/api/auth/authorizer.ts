@@ -14,10 +14,10 @@
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { StoreClosedError } from '../../base/store.ts';
-import type { ClientPath } from '../../proto/client/client-path.ts';
-import type { OperatorMethod, OperatorRequest } from '../../proto/client/operator-methods.ts';
-import type { OperatorAnswer, ReplicaApi } from '../../replica/api.ts';
+import type { OperatorAnswer, ReplicaApi } from '../../serving/api.ts';
 import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.ts';
+import type { ClientPath } from '../../transport/port/client-path.ts';
+import type { OperatorMethod, OperatorRequest } from '../../wire/operator-methods.ts';
 import type { LocalState } from '../common/local-state.ts';
 import type { ServerSession } from '../common/server-session.ts';
 import type { Audit } from './audit.ts';

@@ -14,7 +14,6 @@ import { assert } from '../../base/assert.ts';
 import { type ErrorInfo, unlessThrown } from '../../base/errors.ts';
 import type { Begun, RequestMeter } from '../../base/metrics/meters.ts';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
-import { EncodeError } from '../../proto/protobuf.ts';
 import {
   type AuthState,
   type Caller,
@@ -22,6 +21,7 @@ import {
   type Need,
 } from '../../state/commands/auth-commands.ts';
 import type { UntaggedCommand } from '../../state/commands/built-commands.ts';
+import { EncodeError } from '../../wire/protobuf.ts';
 import type { Account } from '../admission/client-memory.ts';
 import type { WriteAnswer } from '../common/server-session.ts';
 import type { Call, ClientPath } from '../grpc/methods.ts';

@@ -6,8 +6,8 @@
 import { assert } from '../../base/assert.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import { withPriority } from '../../proto/client/priority.ts';
-import type { MessageType } from '../../proto/protobuf.ts';
 import type { Need } from '../../state/commands/auth-commands.ts';
+import type { MessageType } from '../../wire/protobuf.ts';
 import type {
   Call,
   LoginCheck,

@@ -9,12 +9,12 @@
  * allows that.
  */
 
+import { compareBytes } from '../../base/byte-order.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { ClientPath } from '../../proto/client/client-path.ts';
-import type { Outcome, ReplicaApi } from '../../replica/api.ts';
+import type { Outcome, ReplicaApi } from '../../serving/api.ts';
 import { type Caller, root } from '../../state/commands/auth-commands.ts';
-import { compareBytes } from '../../state/commands/byte-order.ts';
+import type { ClientPath } from '../../transport/port/client-path.ts';
 import type { LocalState } from '../common/local-state.ts';
 
 /** The most tokens whose last use a server remembers. A forgotten token is only accepted until the

@@ -10,7 +10,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import { KeyedTokenBucket } from '../../base/token-bucket.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import type { Caller, Limits } from '../../state/commands/auth-commands.ts';
 
 /** The operations that the rate limit does not count, by their names in the protocols. An error for

@@ -4,15 +4,15 @@
 
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { KeyResult } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
+import type { KeyResult } from '../../model/data.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
-import { heldBackAlarm } from '../../proto/client/cluster-advice.ts';
-import { statusForRemote } from '../../proto/client/remote-view.ts';
 import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
-import type { Outcome, ReplicaApi } from '../../replica/api.ts';
+import type { Outcome, ReplicaApi } from '../../serving/api.ts';
 import type { Reply } from '../../state/commands/commands.ts';
+import { heldBackAlarm } from '../../wire/status/cluster-advice.ts';
+import { statusForRemote } from '../../wire/status/remote-view.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { Call, ClientPath, Service } from '../grpc/methods.ts';
 import type { LocalState } from './local-state.ts';

@@ -7,7 +7,7 @@
 import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Meters } from '../../base/metrics/meters.ts';
 import type { UsageSource } from '../../base/metrics/usage.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 
 /** What the server gives to each front end that has no authorizer of its own. */

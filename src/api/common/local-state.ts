@@ -9,7 +9,7 @@
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import { noKeys } from '../../state/commands/built-commands.ts';
 import type { ServerSession } from './server-session.ts';
 

@@ -9,12 +9,12 @@
  * says so.
  */
 
-import type { KeyRange, KeyResult } from '../../base/data.ts';
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
-import type { ClientWatches, KeysRead, Outcome, WatchListener } from '../../replica/api.ts';
+import type { KeyRange, KeyResult } from '../../model/data.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
+import type { ClientWatches, KeysRead, Outcome, WatchListener } from '../../serving/api.ts';
 import { conditional, noKeys, prefixEnd, wholeRange } from '../../state/commands/built-commands.ts';
 import type { Claim, RangeOp } from '../../state/commands/key-commands.ts';
 import { type Backend, replyOf } from './api.ts';

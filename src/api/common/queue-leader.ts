@@ -3,11 +3,11 @@
  * oldest holder of a lock.
  */
 
-import type { KeyValue } from '../../base/data.ts';
+import { compareBytes } from '../../base/byte-order.ts';
 import { readNotWanted } from '../../base/errors.ts';
-import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../replica/api.ts';
+import type { KeyValue } from '../../model/data.ts';
+import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../serving/api.ts';
 import { wholeRange } from '../../state/commands/built-commands.ts';
-import { compareBytes } from '../../state/commands/byte-order.ts';
 import { type Call, isFull } from '../grpc/methods.ts';
 import { replyOf } from './api.ts';
 import { type LockQueue, shortened } from './lock-turn.ts';

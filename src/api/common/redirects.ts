@@ -18,8 +18,8 @@
 import type { BaseDeps } from '../../base/base-deps.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { ClusterStatus } from '../../proto/client/client-messages.ts';
-import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
+import { isFit, ownMember, shouldBeLeft } from '../../wire/status/fit-members.ts';
 
 /** How often the cluster's status is checked for reasons to redirect clients, milliseconds. */
 const statusCheckMillis = 1000;

@@ -2,12 +2,11 @@
  * etcd's Auth service. Invariant: no password enters the log, only its hash.
  */
 
-import { passwordBytesMax } from '../../base/limits.ts';
 import { utf8Length } from '../../base/text/utf8.ts';
+import { passwordBytesMax } from '../../model/limits.ts';
 import type { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.ts';
 import type { HeaderOnly, ResponseHeader } from '../../proto/generated/etcdserverpb/kv.ts';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
-import type { Writable } from '../../proto/protobuf.ts';
 import {
   type AuthChange,
   type AuthError,
@@ -16,6 +15,7 @@ import {
   isPasswordHash,
   root,
 } from '../../state/commands/auth-commands.ts';
+import type { Writable } from '../../wire/protobuf.ts';
 import type { Rule } from '../auth/checked-call.ts';
 import type { Handler, Handlers } from '../auth/guarded-calls.ts';
 import type { LoginResult } from '../auth/logins.ts';

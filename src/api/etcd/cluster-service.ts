@@ -13,16 +13,16 @@ import {
 import type { ErrorInfo } from '../../base/errors.ts';
 import { utf8Length } from '../../base/text/utf8.ts';
 import type { MemberStatus } from '../../proto/client/client-messages.ts';
-import { memberReference } from '../../proto/client/member-reference.ts';
 import type {
   ClusterDefinition,
   Member,
   MemberListResponse,
 } from '../../proto/generated/etcdserverpb/cluster.ts';
 import { type GrpcError, GrpcFailure } from '../../proto/grpc/grpc-status.ts';
-import type { Writable } from '../../proto/protobuf.ts';
 import { toChangeMembers } from '../../state/commands/auth-commands.ts';
 import { type Listing, listingLimits } from '../../state/commands/cluster-commands.ts';
+import type { Writable } from '../../wire/protobuf.ts';
+import { memberReference } from '../../wire/status/member-reference.ts';
 import { type Handlers, principalOf } from '../auth/guarded-calls.ts';
 import { statusFor } from '../common/api.ts';
 import type { Call, ClientPath } from '../grpc/methods.ts';

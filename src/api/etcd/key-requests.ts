@@ -3,6 +3,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { compareBytes } from '../../base/byte-order.ts';
 import type {
   DeleteRangeResult,
   KeyRange,
@@ -12,9 +13,9 @@ import type {
   SortTarget,
   KeyValue as StoredKey,
   TxnResult,
-} from '../../base/data.ts';
-import { leaseIdOf64 } from '../../base/lease-id.ts';
-import { counterMax } from '../../base/limits.ts';
+} from '../../model/data.ts';
+import { leaseIdOf64 } from '../../model/lease-id.ts';
+import { counterMax } from '../../model/limits.ts';
 import type {
   Compare,
   DeleteRangeResponse as Deleted,
@@ -31,8 +32,6 @@ import type {
   TxnResponse,
 } from '../../proto/generated/etcdserverpb/kv.ts';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.ts';
-import { type Writable, withEncoded } from '../../proto/protobuf.ts';
-import { compareBytes } from '../../state/commands/byte-order.ts';
 import type {
   Compare as CompareOp,
   DeleteRangeOp,
@@ -42,6 +41,7 @@ import type {
   RangeOp,
   TxnOp,
 } from '../../state/commands/key-commands.ts';
+import { type Writable, withEncoded } from '../../wire/protobuf.ts';
 import { etcdErrors } from './etcd-errors.ts';
 
 /** The range end that means "up to the last key" in Quorate's store. etcd's requests use one zero

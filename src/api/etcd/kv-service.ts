@@ -2,15 +2,14 @@
  * etcd's KV service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
  */
 
-import type { TxnResult } from '../../base/data.ts';
+import type { TxnResult } from '../../model/data.ts';
 import {
   type KVDefinition,
   RangeResponse,
   type TxnRequest,
 } from '../../proto/generated/etcdserverpb/kv.ts';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.ts';
-import { encode } from '../../proto/protobuf.ts';
-import type { KeysRead } from '../../replica/api.ts';
+import type { KeysRead } from '../../serving/api.ts';
 import { action, toWrite } from '../../state/commands/auth-commands.ts';
 import { needOf } from '../../state/commands/built-commands.ts';
 import {
@@ -19,6 +18,7 @@ import {
   type KeyOp,
   type RangeOp,
 } from '../../state/commands/key-commands.ts';
+import { encode } from '../../wire/protobuf.ts';
 import type { Handlers } from '../auth/guarded-calls.ts';
 import { replyOf } from '../common/api.ts';
 import { whileOpen } from '../grpc/methods.ts';

@@ -3,9 +3,9 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
-import { leaseTtlMillisMax } from '../../base/limits.ts';
 import { textBytes } from '../../base/text/byte-text.ts';
+import { type LeaseId, leaseIdOf64 } from '../../model/lease-id.ts';
+import { leaseTtlMillisMax } from '../../model/limits.ts';
 import type { LeaseStatus } from '../../proto/client/client-messages.ts';
 import {
   type LeaseDefinition,
@@ -14,12 +14,12 @@ import {
   LeaseTimeToLiveResponse,
 } from '../../proto/generated/etcdserverpb/lease.ts';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.ts';
-import { encode } from '../../proto/protobuf.ts';
-import type { Outcome } from '../../replica/api.ts';
+import type { Outcome } from '../../serving/api.ts';
 import { type Need, toUseLease } from '../../state/commands/auth-commands.ts';
 import { keyAfter, wholeRange } from '../../state/commands/built-commands.ts';
 import type { Reply } from '../../state/commands/commands.ts';
 import type { RangeOp } from '../../state/commands/key-commands.ts';
+import { encode } from '../../wire/protobuf.ts';
 import type { Handlers } from '../auth/guarded-calls.ts';
 import { replyOf } from '../common/api.ts';
 import { type Call, type MessageReceiver, noMemory, whileOpen } from '../grpc/methods.ts';

@@ -8,7 +8,7 @@
 import { formatAddress, parseAddress } from '../../base/encoding/addresses.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { MemberStatus } from '../../proto/client/client-messages.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import type { Listing } from '../../state/commands/cluster-commands.ts';
 
 /** A member and its listing: the id and the URLs under which etcd's clients see the member. */

@@ -9,8 +9,8 @@
 import type { Timer } from '../../base/clock.ts';
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
 import { errorTable } from '../../base/errors.ts';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
+import { type LeaseId, leaseIdOf64 } from '../../model/lease-id.ts';
 import type {
   ElectionDefinition,
   LeaderKey,
@@ -19,10 +19,10 @@ import type {
 } from '../../proto/generated/v3electionpb/election.ts';
 import type { LockDefinition, LockRequest } from '../../proto/generated/v3lockpb/lock.ts';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
-import type { Writable } from '../../proto/protobuf.ts';
 import { type Need, toRead, toWrite } from '../../state/commands/auth-commands.ts';
 import { fenced, type UntaggedCommand } from '../../state/commands/built-commands.ts';
 import type { Reply } from '../../state/commands/commands.ts';
+import type { Writable } from '../../wire/protobuf.ts';
 import { checkWhileWaiting, type Handlers } from '../auth/guarded-calls.ts';
 import { replyOf } from '../common/api.ts';
 import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../common/lock-turn.ts';

@@ -11,14 +11,14 @@
 
 import type { Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
-import type { RangeResult } from '../../base/data.ts';
-import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.ts';
 import { Semaphore } from '../../base/semaphore.ts';
 import { mebibyte } from '../../base/text/units.ts';
+import type { RangeResult } from '../../model/data.ts';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../model/limits.ts';
 import { RangeResponse, type RangeStreamResponse } from '../../proto/generated/etcdserverpb/kv.ts';
-import { embedded, encode, type Writable, withEncoded } from '../../proto/protobuf.ts';
 import { restOf } from '../../state/commands/built-commands.ts';
 import type { RangeOp } from '../../state/commands/key-commands.ts';
+import { embedded, encode, type Writable, withEncoded } from '../../wire/protobuf.ts';
 import { replyOf } from '../common/api.ts';
 import type { Call } from '../grpc/methods.ts';
 import type { EtcdContext } from './etcd-context.ts';

@@ -3,7 +3,6 @@
  * Downgrade.
  */
 
-import { memberReference } from '../../proto/client/member-reference.ts';
 import type {
   AlarmRequest,
   AlarmResponse,
@@ -13,7 +12,6 @@ import type {
   StatusResponse,
 } from '../../proto/generated/etcdserverpb/cluster.ts';
 import { GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
-import type { Writable } from '../../proto/protobuf.ts';
 import {
   action,
   type Need,
@@ -22,6 +20,8 @@ import {
   toWrite,
 } from '../../state/commands/auth-commands.ts';
 import type { Alarm } from '../../state/commands/cluster-commands.ts';
+import type { Writable } from '../../wire/protobuf.ts';
+import { memberReference } from '../../wire/status/member-reference.ts';
 import { type Handlers, principalOf } from '../auth/guarded-calls.ts';
 import { replyOf } from '../common/api.ts';
 import type { Call } from '../grpc/methods.ts';

@@ -2,7 +2,7 @@
  * Translates etcd's permissions to the permissions of Quorate's state machine, and back.
  */
 
-import type { KeyRange } from '../../base/data.ts';
+import type { KeyRange } from '../../model/data.ts';
 import type { Permission } from '../../proto/generated/etcdserverpb/auth.ts';
 import type { Permission as StoredPermission } from '../../state/commands/auth-commands.ts';
 

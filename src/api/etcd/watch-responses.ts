@@ -11,7 +11,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { TurnBatcher } from '../../base/turn-batcher.ts';
 import type { Event, WatchResponse } from '../../proto/generated/etcdserverpb/kv.ts';
-import type { Writable } from '../../proto/protobuf.ts';
+import type { Writable } from '../../wire/protobuf.ts';
 import type { Call } from '../grpc/methods.ts';
 
 type Response = Writable<WatchResponse>;

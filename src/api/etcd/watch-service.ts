@@ -9,8 +9,8 @@
  */
 
 import type { Timer } from '../../base/clock.ts';
-import type { KeyRange } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { KeyRange } from '../../model/data.ts';
 import { type WatchRow, watchedBytes } from '../../proto/client/client-messages.ts';
 import {
   type Event,
@@ -20,9 +20,9 @@ import {
   WatchResponse,
 } from '../../proto/generated/etcdserverpb/kv.ts';
 import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
-import { encode, type Writable, withEncoded } from '../../proto/protobuf.ts';
-import type { ClientWatches, WatchListener } from '../../replica/api.ts';
+import type { ClientWatches, WatchListener } from '../../serving/api.ts';
 import { type Need, toRead } from '../../state/commands/auth-commands.ts';
+import { encode, type Writable, withEncoded } from '../../wire/protobuf.ts';
 import { denialOf, type Handlers, principalOf } from '../auth/guarded-calls.ts';
 import { type Call, isFull, type MessageReceiver } from '../grpc/methods.ts';
 import type { EtcdContext } from './etcd-context.ts';

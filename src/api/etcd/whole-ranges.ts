@@ -8,9 +8,9 @@
  * limits too writes nothing (state/keys/key-answers.ts).
  */
 
-import type { KeyResult, RangeResult, TxnResult } from '../../base/data.ts';
-import { keyAnswerBytesMax } from '../../base/limits.ts';
 import { Semaphore } from '../../base/semaphore.ts';
+import type { KeyResult, RangeResult, TxnResult } from '../../model/data.ts';
+import { keyAnswerBytesMax } from '../../model/limits.ts';
 import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
 import { keyCountOf } from '../../state/commands/built-commands.ts';
 import type { Reply } from '../../state/commands/commands.ts';

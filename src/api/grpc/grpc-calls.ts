@@ -9,9 +9,8 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import { queuedTooLong } from '../../base/errors.ts';
-import { clientWriteBytesMax, queueShareMax } from '../../base/limits.ts';
 import type { Begun, RequestMeter } from '../../base/metrics/meters.ts';
-import { senderOf } from '../../proto/client/client-path.ts';
+import { clientWriteBytesMax, queueShareMax } from '../../model/limits.ts';
 import {
   errorName,
   type GrpcError,
@@ -20,7 +19,8 @@ import {
   statusCode,
 } from '../../proto/grpc/grpc-status.ts';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.ts';
-import { encodedPartsOf, type MessageType } from '../../proto/protobuf.ts';
+import { senderOf } from '../../transport/port/client-path.ts';
+import { encodedPartsOf, type MessageType } from '../../wire/protobuf.ts';
 import { type Account, smallMessageBytes } from '../admission/client-memory.ts';
 import { MessageReader, type MessageReaderDeps } from './message-reader.ts';
 import { MessageWriter } from './message-writer.ts';

@@ -8,11 +8,11 @@
  */
 
 import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.ts';
-import { commandBytesMax } from '../../base/limits.ts';
+import { commandBytesMax } from '../../model/limits.ts';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
 import type { Http2Stream } from '../../proto/grpc/http2-stream.ts';
 import { messageLength, prefixBytes } from '../../proto/grpc/message-splitter.ts';
-import { decodedBytes, decodeRequest, ProtobufError } from '../../proto/protobuf.ts';
+import { decodedBytes, decodeRequest, ProtobufError } from '../../wire/protobuf.ts';
 import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.ts';
 import {
   checkLogin,

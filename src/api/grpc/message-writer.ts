@@ -7,7 +7,7 @@
 
 import type { Http2Stream } from '../../proto/grpc/http2-stream.ts';
 import { prefixBytes } from '../../proto/grpc/message-splitter.ts';
-import { encode, encodeOwnFields, type MessageType } from '../../proto/protobuf.ts';
+import { encode, encodeOwnFields, type MessageType } from '../../wire/protobuf.ts';
 import { type Account, smallMessageBytes } from '../admission/client-memory.ts';
 
 /** While more bytes of a call's responses wait for its client to read them, no further request of

@@ -4,9 +4,9 @@
  */
 
 import type { RequestMeter } from '../../base/metrics/meters.ts';
-import type { ClientPath } from '../../proto/client/client-path.ts';
 import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
-import type { MessageType, Writable } from '../../proto/protobuf.ts';
+import type { ClientPath } from '../../transport/port/client-path.ts';
+import type { MessageType, Writable } from '../../wire/protobuf.ts';
 import type { Account } from '../admission/client-memory.ts';
 
 export type { ClientPath };

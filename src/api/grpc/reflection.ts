@@ -11,7 +11,7 @@ import {
   ReflectionResponse,
 } from '../../proto/generated/grpc/reflection/v1/reflection.ts';
 import { statusCode } from '../../proto/grpc/grpc-status.ts';
-import type { Writable } from '../../proto/protobuf.ts';
+import type { Writable } from '../../wire/protobuf.ts';
 import type { Call, MessageReceiver, Service } from './methods.ts';
 
 /** Both versions of the reflection service, by their full names.

@@ -13,7 +13,7 @@ import { descriptors } from '../../proto/descriptors.ts';
 import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.ts';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.ts';
 import { messageLength, prefixBytes, prefixOf } from '../../proto/grpc/message-splitter.ts';
-import { ProtobufError } from '../../proto/protobuf.ts';
+import { ProtobufError } from '../../wire/protobuf.ts';
 import { smallMessageBytes } from '../admission/client-memory.ts';
 import { type HostRules, validateHost } from '../auth/foreign-page.ts';
 import type { Api } from '../common/api.ts';

@@ -16,7 +16,7 @@ import {
 } from '@bufbuild/protobuf';
 import { type ReflectMessage, reflect } from '@bufbuild/protobuf/reflect';
 import { hasMoreItems, jsonValues } from '../../base/encoding/json-text.ts';
-import { ProtobufError } from '../../proto/protobuf.ts';
+import { ProtobufError } from '../../wire/protobuf.ts';
 
 /** The options for converting the messages of one call to and from JSON. */
 export interface JsonStyle {

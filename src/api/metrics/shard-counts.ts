@@ -3,10 +3,10 @@
  * state. Each set costs two short reads, however many shards it has.
  */
 
-import type { RangeResult } from '../../base/data.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { RangeResult } from '../../model/data.ts';
 import { parseShardKey, shardKeysOf, shardsPrefix } from '../../proto/client/shard-keys.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import { prefixEnd, wholeRange } from '../../state/commands/built-commands.ts';
 import type { RangeOp } from '../../state/commands/key-commands.ts';
 

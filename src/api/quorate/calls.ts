@@ -4,9 +4,9 @@
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
-import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../base/limits.ts';
 import { isOneLine } from '../../base/text/one-line.ts';
 import { utf8Length } from '../../base/text/utf8.ts';
+import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../model/limits.ts';
 import type { Consistency } from '../../proto/client/client-messages.ts';
 import type { Fence, QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.ts';
 import {
@@ -15,10 +15,10 @@ import {
   GrpcFailure,
   statusCode,
 } from '../../proto/grpc/grpc-status.ts';
-import type { Decoded, Writable } from '../../proto/protobuf.ts';
 import { needOf, once, type UntaggedCommand } from '../../state/commands/built-commands.ts';
 import type { Reply } from '../../state/commands/commands.ts';
 import type { Claim, WriteOp } from '../../state/commands/key-commands.ts';
+import type { Decoded, Writable } from '../../wire/protobuf.ts';
 import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../auth/guarded-calls.ts';
 import { type Backend, orFailWith } from '../common/api.ts';
 import type { Call } from '../grpc/methods.ts';

@@ -10,7 +10,6 @@
 
 import type { ErrorInfo } from '../../base/errors.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
-import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
 import {
   anonymous,
   type Caller,
@@ -21,6 +20,7 @@ import {
 import type { ZnodeRequest } from '../../state/zookeeper/znode-commands.ts';
 import { needOf } from '../../state/zookeeper/znode-ops.ts';
 import { configPath } from '../../state/zookeeper/znode-path.ts';
+import type { ZooKeeperPath } from '../../transport/port/client-path.ts';
 import { znodeTarget } from '../auth/audit.ts';
 import { type Authorizer, Principal } from '../auth/authorizer.ts';
 import type { OpenWatches } from '../auth/user-limits.ts';

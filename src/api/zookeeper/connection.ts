@@ -14,11 +14,10 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { ClientMeter } from '../../base/metrics/activity.ts';
 import type { RequestMeter } from '../../base/metrics/meters.ts';
 import { ViewEndedError } from '../../base/store.ts';
-import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type { Znode } from '../../state/zookeeper/znode.ts';
 import {
   type Identity,
@@ -29,6 +28,7 @@ import {
 } from '../../state/zookeeper/znode-commands.ts';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.ts';
 import { isPassword, passwordBytes, type ZnodeView } from '../../state/zookeeper/znodes.ts';
+import type { ZooKeeperPath } from '../../transport/port/client-path.ts';
 import type { Account } from '../admission/client-memory.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import { ZooKeeperAccess } from './access.ts';

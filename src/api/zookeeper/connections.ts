@@ -4,14 +4,13 @@
  */
 
 import type { Timer } from '../../base/clock.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { RequestMeter } from '../../base/metrics/meters.ts';
 import { Lane } from '../../base/scheduler.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
 import { KeyedTokenBucket } from '../../base/token-bucket.ts';
 import { TurnBatcher } from '../../base/turn-batcher.ts';
-import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import { softQuotaExceeded } from '../../state/zookeeper/quotas.ts';
 import type { Znode } from '../../state/zookeeper/znode.ts';
 import {
@@ -24,6 +23,7 @@ import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.ts';
 import { configPath } from '../../state/zookeeper/znode-path.ts';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.ts';
 import type { ZnodeListener, ZnodeView } from '../../state/zookeeper/znodes.ts';
+import type { ZooKeeperPath } from '../../transport/port/client-path.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { ServerSession } from '../common/server-session.ts';
 import { Connection, type ConnectionHost, outdatedReason } from './connection.ts';

@@ -6,9 +6,9 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import { byteText } from '../../base/text/byte-text.ts';
 import { decodeUtf8, encodeUtf8 } from '../../base/text/utf8.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 
 const two32 = 0x1_0000_0000;
 const noBytes = new Uint8Array(0);

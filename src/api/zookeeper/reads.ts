@@ -9,7 +9,7 @@
 
 import { unreachable } from '../../base/assert.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import { allows, permission } from '../../state/zookeeper/acl.ts';
 import type { Znode } from '../../state/zookeeper/znode.ts';
 import { type AclEntry, type ZkError, zkError } from '../../state/zookeeper/znode-commands.ts';

@@ -9,9 +9,9 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
-import { leasesPerCommandMax } from '../../base/limits.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
+import { leasesPerCommandMax } from '../../model/limits.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import type { ServerSession } from '../common/server-session.ts';
 
 /** How long renewals are collected before they are proposed together, milliseconds. A longer wait

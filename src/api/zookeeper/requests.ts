@@ -4,7 +4,7 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import {
   type AclEntry,
   type CreateZnode,

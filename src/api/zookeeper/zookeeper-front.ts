@@ -8,8 +8,8 @@
 import type { Usage } from '../../base/metrics/usage.ts';
 import { byteText } from '../../base/text/byte-text.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
-import type { ZooKeeperPath } from '../../proto/client/client-path.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
+import type { ZooKeeperPath } from '../../transport/port/client-path.ts';
 import { Principal } from '../auth/authorizer.ts';
 import type { Front } from '../common/front.ts';
 import { ServerSession } from '../common/server-session.ts';

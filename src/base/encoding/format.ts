@@ -4,9 +4,9 @@
  * from the table (`ValueOf`, `UnionOf`), so it cannot differ either.
  */
 
+import type { LeaseId } from '../../model/lease-id.ts';
+import { leasesPerCommandMax } from '../../model/limits.ts';
 import { assert } from '../assert.ts';
-import type { LeaseId } from '../lease-id.ts';
-import { leasesPerCommandMax } from '../limits.ts';
 import { ByteReader } from './byte-reader.ts';
 import { ByteWriter } from './byte-writer.ts';
 import { WireError } from './wire-error.ts';

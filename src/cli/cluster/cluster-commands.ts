@@ -5,7 +5,7 @@
 
 import { CommandError } from '../../base/errors.ts';
 import { printable } from '../../base/text/one-line.ts';
-import { memberReference } from '../../proto/client/member-reference.ts';
+import { memberReference } from '../../wire/status/member-reference.ts';
 import { kind } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
 import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../common/context.ts';

@@ -7,7 +7,7 @@ import { printable } from '../../base/text/one-line.ts';
 import type { Client } from '../../client/client.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
 import type { ClusterMember } from '../../proto/client/member-events.ts';
-import { tagsText } from '../../proto/client/tags.ts';
+import { tagsText } from '../../wire/status/tags.ts';
 import { table } from '../text/table.ts';
 
 /** The programs that a client may see. One without a login may still see the servers. */

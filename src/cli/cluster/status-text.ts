@@ -4,10 +4,10 @@
 
 import { printable } from '../../base/text/one-line.ts';
 import { durationText } from '../../base/text/units.ts';
-import type { CertificateExpiry } from '../../proto/client/certificate-expiry.ts';
 import type { ClusterStatus, Finding, MemberStatus } from '../../proto/client/client-messages.ts';
-import { tagsText } from '../../proto/client/tags.ts';
-import { toleranceText } from '../../proto/client/tolerance-text.ts';
+import type { CertificateExpiry } from '../../wire/status/certificate-expiry.ts';
+import { tagsText } from '../../wire/status/tags.ts';
+import { toleranceText } from '../../wire/status/tolerance-text.ts';
 import { counted, cut, folded } from '../text/folded.ts';
 import { table } from '../text/table.ts';
 

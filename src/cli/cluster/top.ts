@@ -3,12 +3,12 @@
  * connection of a client.
  */
 
-import { topRowsDefault, topRowsMax } from '../../base/limits.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { sizeText } from '../../base/text/units.ts';
 import type { Client } from '../../client/client.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
 import type { TopClient, TopReport } from '../../client/types/top-shapes.ts';
+import { topRowsDefault, topRowsMax } from '../../model/limits.ts';
 import { kind } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
 import { oneOf } from '../common/parameters.ts';

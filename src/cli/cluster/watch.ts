@@ -12,7 +12,7 @@ import type { Client } from '../../client/client.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
 import type { ClusterMember } from '../../proto/client/member-events.ts';
-import { tagsText } from '../../proto/client/tags.ts';
+import { tagsText } from '../../wire/status/tags.ts';
 import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/context.ts';
 import { describeError } from '../common/error-text.ts';
 import { askedPrograms, programJson, programLine, programsText } from './program-lines.ts';

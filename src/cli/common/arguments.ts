@@ -4,11 +4,11 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.ts';
 import { parseDuration, parseSize } from '../../base/text/units.ts';
 import { splitTargets } from '../../client/default-targets.ts';
 import type { Fence } from '../../client/types/calls.ts';
 import type { GetOptions } from '../../client/types/key-shapes.ts';
+import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../model/lease-id.ts';
 import { UsageError } from './error-text.ts';
 import { kindOf, type Values } from './parameters.ts';
 

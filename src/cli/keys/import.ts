@@ -9,9 +9,9 @@
 import { createReadStream, statSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { hasCode } from '../../base/errors.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { Client } from '../../client/client.ts';
 import type { KeyAction, Transaction } from '../../client/types/key-shapes.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import { batchesOf } from '../../proto/client/key-batches.ts';
 import { type FileKey, KeyFileError, readKeyFile } from '../../proto/client/key-file.ts';
 import type { KeyLine } from '../../proto/client/key-lines.ts';

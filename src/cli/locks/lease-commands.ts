@@ -4,7 +4,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError } from '../../base/errors.ts';
-import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.ts';
+import { formatLeaseId, type LeaseId, leaseNotFound } from '../../model/lease-id.ts';
 import { consistencyOf, freshness, kind } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
 import { outputFlushed, print, printJson } from '../common/context.ts';

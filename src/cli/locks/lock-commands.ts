@@ -5,13 +5,13 @@
  */
 
 import { CommandError, QuorateError } from '../../base/errors.ts';
-import { formatLeaseId } from '../../base/lease-id.ts';
-import { leaseTtlMillisDefault } from '../../base/limits.ts';
 import { printable } from '../../base/text/one-line.ts';
 import type { Client } from '../../client/client.ts';
 import { processName } from '../../client/process-name.ts';
 import { until } from '../../client/support/abort.ts';
 import type { Leader, LockOptions } from '../../client/types/calls.ts';
+import { formatLeaseId } from '../../model/lease-id.ts';
+import { leaseTtlMillisDefault } from '../../model/limits.ts';
 import { Guard } from '../../tools/guard/guard.ts';
 import { fenceEnvironment, kind, passable } from '../common/arguments.ts';
 import { ChildCommand, lookUp } from '../common/child-command.ts';

@@ -7,12 +7,12 @@
 
 import { InvalidArgumentError } from 'commander';
 import { CommandError } from '../../base/errors.ts';
+import type { ConsumeOptions, Job } from '../../client/types/group-shapes.ts';
 import {
   ackTimeoutMillisDefault,
   deliveriesMaxDefault,
   leaseTtlMillisDefault,
-} from '../../base/limits.ts';
-import type { ConsumeOptions, Job } from '../../client/types/group-shapes.ts';
+} from '../../model/limits.ts';
 import { Guard } from '../../tools/guard/guard.ts';
 import { kind, passable, readCount } from '../common/arguments.ts';
 import { ChildCommand, lookUp, notFound } from '../common/child-command.ts';

@@ -4,11 +4,11 @@
  */
 
 import { CommandError, hasCode } from '../../base/errors.ts';
-import { passwordBytesMax } from '../../base/limits.ts';
 import { nodeClock } from '../../base/node-clock.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import type { Client } from '../../client/client.ts';
+import { passwordBytesMax } from '../../model/limits.ts';
 import { spaces } from '../../state/commands/auth-commands.ts';
 import {
   includesName,

@@ -3,9 +3,9 @@
  */
 
 import { tmpdir } from 'node:os';
-import { formatZooKeeperId } from '../../base/lease-id.ts';
 import type { Store } from '../../base/store.ts';
 import { printable } from '../../base/text/one-line.ts';
+import { formatZooKeeperId } from '../../model/lease-id.ts';
 import type { ZooKeeperSummary } from '../../tools/migrate/zookeeper/zookeeper-files.ts';
 import { saverOf, startLines, warnOfClock } from '../backup/snapshot.ts';
 import { kind } from '../common/arguments.ts';

@@ -5,8 +5,8 @@
 
 import { InvalidArgumentError } from 'commander';
 import { CommandError } from '../../base/errors.ts';
-import { formatZooKeeperId } from '../../base/lease-id.ts';
 import { printable } from '../../base/text/one-line.ts';
+import { formatZooKeeperId } from '../../model/lease-id.ts';
 import { ZnodeError } from '../../tools/migrate/zookeeper/znode-error.ts';
 import type { ZooKeeperClient } from '../../tools/migrate/zookeeper/zookeeper-client.ts';
 import { kind, readName, readWhole } from '../common/arguments.ts';

@@ -12,12 +12,12 @@
 import { Backoff } from '../../base/backoff.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
-import type { GroupName, RecordRetry } from '../../base/data.ts';
 import { hasCode, QuorateError, unlessThrown } from '../../base/errors.ts';
-import { deliveredAtOnceMax } from '../../base/limits.ts';
+import type { GroupName, RecordRetry } from '../../model/data.ts';
+import { deliveredAtOnceMax } from '../../model/limits.ts';
 import type { StreamRecord } from '../../proto/client/client-messages.ts';
 import type { ConsumeRequest } from '../../proto/generated/quorate/v1/quorate.ts';
-import type { Writable } from '../../proto/protobuf.ts';
+import type { Writable } from '../../wire/protobuf.ts';
 import type { Refusals } from '../support/refusals.ts';
 import type { Job, JobHandler } from '../types/group-shapes.ts';
 import { deadLetterOps } from './dead-letters.ts';

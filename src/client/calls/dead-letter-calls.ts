@@ -4,8 +4,8 @@
  * Invariant: a dead letter is deleted only after it is back in its queue.
  */
 
-import type { GroupName } from '../../base/data.ts';
 import { hasCode, QuorateError } from '../../base/errors.ts';
+import type { GroupName } from '../../model/data.ts';
 import type { StreamRecord } from '../../proto/client/client-messages.ts';
 import { failuresSuffix } from '../../proto/client/dead-letter-names.ts';
 import { takes } from '../arguments.ts';

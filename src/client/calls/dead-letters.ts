@@ -4,11 +4,11 @@
  * second stream, so the two records have the same log index. Source: docs/adr/0022.
  */
 
-import type { GroupName } from '../../base/data.ts';
 import { invalidInput } from '../../base/errors.ts';
-import { streamNameBytesMax } from '../../base/limits.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import { utf8Bytes, utf8Length } from '../../base/text/utf8.ts';
+import type { GroupName } from '../../model/data.ts';
+import { streamNameBytesMax } from '../../model/limits.ts';
 import { defaultDeadLetterStream, failuresSuffix } from '../../proto/client/dead-letter-names.ts';
 import type { Job, JobFailure } from '../types/group-shapes.ts';
 import type { Op } from './key-ops.ts';

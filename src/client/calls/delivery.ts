@@ -6,8 +6,8 @@
  */
 
 import { hash } from 'node:crypto';
-import type { GroupName } from '../../base/data.ts';
 import { invalidInput, type QuorateError } from '../../base/errors.ts';
+import type { GroupName } from '../../model/data.ts';
 import type { StreamRecord } from '../../proto/client/client-messages.ts';
 import { jobTakes } from '../arguments.ts';
 import type { Job, RetryOptions } from '../types/group-shapes.ts';

@@ -7,7 +7,7 @@
  */
 
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import type { Writable } from '../../proto/protobuf.ts';
+import type { Writable } from '../../wire/protobuf.ts';
 
 type Append = Writable<v1.AppendRequest>;
 type Txn = Writable<v1.TxnRequest>;

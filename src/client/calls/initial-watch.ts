@@ -7,9 +7,9 @@
  * Invariant: a program that applies the events of each item has the keys as of its revision.
  */
 
-import type { KeyValue } from '../../base/data.ts';
 import { hasCode, QuorateError } from '../../base/errors.ts';
 import { byteText } from '../../base/text/byte-text.ts';
+import type { KeyValue } from '../../model/data.ts';
 import { untilClosed } from '../readers/reader.ts';
 import type { WatchPlan } from '../readers/watch.ts';
 import { FirstAbort } from '../support/abort.ts';

@@ -4,12 +4,12 @@
  */
 
 import { wrong } from '../../base/arguments.ts';
-import type { KeyValue } from '../../base/data.ts';
 import { QuorateError } from '../../base/errors.ts';
-import { keyAnswerBytesMax } from '../../base/limits.ts';
+import type { KeyValue } from '../../model/data.ts';
+import { keyAnswerBytesMax } from '../../model/limits.ts';
 import { methods } from '../../proto/client/api.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import type { Decoded, Writable } from '../../wire/protobuf.ts';
 import { takes } from '../arguments.ts';
 import type { WatchPlan } from '../readers/watch.ts';
 import { keyValueOf, txnResultOf } from '../support/messages.ts';

@@ -4,7 +4,7 @@
  */
 
 import { QuorateError } from '../../base/errors.ts';
-import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
+import { type LeaseId, leaseIdOf64 } from '../../model/lease-id.ts';
 import { methods } from '../../proto/client/api.ts';
 import { takes } from '../arguments.ts';
 import type {

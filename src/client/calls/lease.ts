@@ -10,8 +10,8 @@
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { hasCode, QuorateError } from '../../base/errors.ts';
-import { formatLeaseId } from '../../base/lease-id.ts';
-import { leasesPerCommandMax } from '../../base/limits.ts';
+import { formatLeaseId } from '../../model/lease-id.ts';
+import { leasesPerCommandMax } from '../../model/limits.ts';
 import type { LeaseGranted } from '../types/calls.ts';
 
 /**

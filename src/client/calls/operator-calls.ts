@@ -15,7 +15,6 @@ import type {
 } from '../../proto/client/client-messages.ts';
 import type { ClusterMember } from '../../proto/client/member-events.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded, Writable } from '../../proto/protobuf.ts';
 import { decodeEntries } from '../../storage/codecs/entry-codec.ts';
 import { decodeTransfer, type TransferMessage } from '../../transport/messages/transfer-codec.ts';
 import {
@@ -24,6 +23,7 @@ import {
   type TransferPart,
   type TransferPosition,
 } from '../../transport/messages/transfer-position.ts';
+import type { Decoded, Writable } from '../../wire/protobuf.ts';
 import { takes } from '../arguments.ts';
 import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.ts';
 import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.ts';

@@ -3,12 +3,12 @@
  * writes are done in the order of the calls.
  */
 
-import type { StreamState } from '../../base/data.ts';
 import { invalidInput } from '../../base/errors.ts';
-import { counterMax } from '../../base/limits.ts';
+import type { StreamState } from '../../model/data.ts';
+import { counterMax } from '../../model/limits.ts';
 import { type ApiMethod, methods } from '../../proto/client/api.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import type { Decoded, Writable } from '../../wire/protobuf.ts';
 import { takes } from '../arguments.ts';
 import { Follow, PrefixFollow } from '../readers/follow.ts';
 import { copied } from '../support/bytes.ts';

@@ -8,7 +8,7 @@
 
 import { Queue } from '../../base/collections/queue.ts';
 import { type ErrorInfo, QuorateError } from '../../base/errors.ts';
-import { NumberedWrite } from '../../base/sessions/session-sender.ts';
+import { NumberedWrite } from '../../model/sessions/session-sender.ts';
 import { callOf, type EncodedCall, methods } from '../../proto/client/api.ts';
 import type { ClientSettings } from '../options.ts';
 import { AbortWatch, abortReason } from '../support/abort.ts';

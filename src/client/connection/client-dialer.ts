@@ -24,11 +24,11 @@ import {
   portOf,
 } from '../../base/encoding/addresses.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
-import { batchProtocol } from '../../proto/client/client-path.ts';
 import { clientProtocol, clientTls, offerOf } from '../../transport/network/client-encryption.ts';
 import { asDialError, handshakeError } from '../../transport/network/dial-error.ts';
 import { lookUp, socketLookup } from '../../transport/network/names.ts';
 import type { NetworkSecret } from '../../transport/network/network-secret.ts';
+import { batchProtocol } from '../../transport/port/client-path.ts';
 import type { ClientDialer, ClientStream } from '../../transport/transport.ts';
 import { BatchStream } from './batch-stream.ts';
 import { chooseSecret } from './secret-choice.ts';

@@ -9,8 +9,8 @@ import type { Clock } from '../../base/clock.ts';
 import { ByteParts, isLong, type Payload } from '../../base/encoding/byte-parts.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import { embedded, encode, type Writable } from '../../proto/protobuf.ts';
 import type { ClientStream } from '../../transport/transport.ts';
+import { embedded, encode, type Writable } from '../../wire/protobuf.ts';
 import { Progress, type ReplyKind } from './progress.ts';
 
 /** A message takes no further call when it has this many bytes, or this many calls. */

@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
-import { progressBytes } from '../../base/limits.ts';
+import { progressBytes } from '../../model/limits.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import type { ClientStream } from '../../transport/transport.ts';
 

@@ -19,7 +19,7 @@ import { afterEvents, type Timer } from '../../base/clock.ts';
 import type { Rng } from '../../base/rng.ts';
 import { methods, responseOf, statusOf } from '../../proto/client/api.ts';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
-import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.ts';
+import { isFit, ownMember, shouldBeLeft } from '../../wire/status/fit-members.ts';
 import type { ClientSettings } from '../options.ts';
 import type { Receiver, Reply } from './connection.ts';
 import type { LinkUserDeps, Sought } from './link.ts';

@@ -11,7 +11,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
 import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.ts';
 import type { Rng } from '../../base/rng.ts';
-import { SessionSender } from '../../base/sessions/session-sender.ts';
+import { SessionSender } from '../../model/sessions/session-sender.ts';
 import { methods, responseOf } from '../../proto/client/api.ts';
 import type { ClientSettings } from '../options.ts';
 import {

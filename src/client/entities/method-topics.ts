@@ -6,10 +6,10 @@
  * call fails only when both kinds have refused it. A host of 0.3.0 handles no topic of a method.
  */
 
-import { callMark, methodOfTopic } from '../../base/entity-names.ts';
 import { hasCode, QuorateError } from '../../base/errors.ts';
-import { topicBytesMax } from '../../base/limits.ts';
 import { isOneLine } from '../../base/text/one-line.ts';
+import { callMark, methodOfTopic } from '../../model/entity-names.ts';
+import { topicBytesMax } from '../../model/limits.ts';
 import type { Failure } from '../fleet/handlers.ts';
 import type { Names } from './names.ts';
 import type { Final, OpenCall } from './open-call.ts';

@@ -7,7 +7,7 @@
  */
 
 import { hasCode, QuorateError } from '../../base/errors.ts';
-import { messageBytesMax } from '../../base/limits.ts';
+import { messageBytesMax } from '../../model/limits.ts';
 import type { Activation, Ended } from './activation.ts';
 import { bytesOf, type Change } from './changes.ts';
 import { outcomeOfRead } from './errors.ts';

@@ -8,8 +8,8 @@
 
 import { hash } from 'node:crypto';
 import * as v from 'valibot';
-import { inSet, methodOfSend } from '../../base/entity-names.ts';
 import { invalidInput, unlessThrown } from '../../base/errors.ts';
+import { inSet, methodOfSend } from '../../model/entity-names.ts';
 import { isMethodName } from '../arguments.ts';
 import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { Change } from './changes.ts';

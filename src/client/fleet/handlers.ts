@@ -6,9 +6,9 @@
  * part. Messages that running handlers wait for get further parts, so those handlers can end.
  */
 
-import { inSet, prefixOfSet } from '../../base/entity-names.ts';
 import { type ErrorCode, QuorateError } from '../../base/errors.ts';
 import { oneLine } from '../../base/text/one-line.ts';
+import { inSet, prefixOfSet } from '../../model/entity-names.ts';
 import type { ProgramMessage } from '../../proto/generated/quorate/v1/quorate.ts';
 import { decodeValue, encodeValue } from '../support/structured.ts';
 import type { MessageHandler } from '../types/fleet-shapes.ts';

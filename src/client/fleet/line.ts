@@ -6,12 +6,12 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import { topicBytesMax } from '../../base/limits.ts';
 import type { TurnBatcher } from '../../base/turn-batcher.ts';
+import { topicBytesMax } from '../../model/limits.ts';
 import { methods, responseOf } from '../../proto/client/api.ts';
 import { itemBytes, joinBatcher } from '../../proto/client/join-batcher.ts';
 import * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import { type Decoded, encode, type Writable } from '../../proto/protobuf.ts';
+import { type Decoded, encode, type Writable } from '../../wire/protobuf.ts';
 import type { Connection, Receiver, Reply } from '../connection/connection.ts';
 import type { Link } from '../connection/link.ts';
 

@@ -5,7 +5,7 @@
 import * as v from 'valibot';
 import { label } from '../../base/encoding/schemas.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
-import { messageBytesMax, topicBytesMax } from '../../base/limits.ts';
+import { messageBytesMax, topicBytesMax } from '../../model/limits.ts';
 import { encodeValue } from '../support/structured.ts';
 
 const topicLine = label(topicBytesMax);

@@ -8,10 +8,10 @@
 import { afterEvents, type Clock, type Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
 import { QuorateError } from '../../base/errors.ts';
-import { openCallsMax } from '../../base/limits.ts';
+import { openCallsMax } from '../../model/limits.ts';
 import { errorOf } from '../../proto/client/api.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../proto/protobuf.ts';
+import type { Decoded } from '../../wire/protobuf.ts';
 import { AbortWatch, abortReason } from '../support/abort.ts';
 import { decodeValue } from '../support/structured.ts';
 import { bytesOf, type Failure } from './handlers.ts';

@@ -6,8 +6,8 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
-import { topicBytesMax } from '../../base/limits.ts';
 import { oneLine } from '../../base/text/one-line.ts';
+import { topicBytesMax } from '../../model/limits.ts';
 import type { Workload as Report } from '../../proto/generated/quorate/v1/quorate.ts';
 
 /** A report covers the present period and the one before, milliseconds. */

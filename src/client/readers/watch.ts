@@ -12,7 +12,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded, Writable } from '../../proto/protobuf.ts';
+import type { Decoded, Writable } from '../../wire/protobuf.ts';
 import type { Requests } from '../connection/requests.ts';
 import type { Session } from '../connection/session.ts';
 import { keyValueOf } from '../support/messages.ts';

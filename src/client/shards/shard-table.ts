@@ -6,7 +6,7 @@
  * leave lowers none, so only the shards of a newcomer or a leaver move.
  */
 
-import type { LeaseId } from '../../base/lease-id.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import { isWaitingKey, parseShardKey } from '../../proto/client/shard-keys.ts';
 import type { KeyEvent, WatchedRevision } from '../types/key-shapes.ts';
 

@@ -9,7 +9,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { Adapter, type BroadcastOptions, type Room } from 'socket.io-adapter';
-import { topicBytesMax } from '../../base/limits.ts';
+import { topicBytesMax } from '../../model/limits.ts';
 import type { Fleet } from '../types/fleet-shapes.ts';
 import { type Codec, codecOf, type Packet, type Parser, type Parts } from './codec.ts';
 import { assertFits, Link, type Note } from './link.ts';

@@ -2,11 +2,11 @@
  * Converts messages of the API to the types that programs get, where the two differ.
  */
 
-import type { KeyResult, KeyValue, StreamState, TxnResult } from '../../base/data.ts';
-import { leaseIdOf64 } from '../../base/lease-id.ts';
+import type { KeyResult, KeyValue, StreamState, TxnResult } from '../../model/data.ts';
+import { leaseIdOf64 } from '../../model/lease-id.ts';
 import type { StreamRecord } from '../../proto/client/client-messages.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
-import { type Decoded, ProtobufError } from '../../proto/protobuf.ts';
+import { type Decoded, ProtobufError } from '../../wire/protobuf.ts';
 import type { Leader } from '../types/calls.ts';
 
 /** Converts a record of the API. An empty key means that the record has none. */

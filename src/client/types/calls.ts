@@ -3,8 +3,8 @@
  * themselves are in calls/*-calls.ts.
  */
 
-import type { Retention, StreamState } from '../../base/data.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
+import type { Retention, StreamState } from '../../model/data.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type {
   Consistency,
   LeaseStatus as LeaseReport,

@@ -3,8 +3,8 @@
  * turns them into operations of the state machine.
  */
 
-import type { KeyResult, KeyValue, SortTarget } from '../../base/data.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
+import type { KeyResult, KeyValue, SortTarget } from '../../model/data.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type { Consistency } from '../../proto/client/client-messages.ts';
 import type {
   AppendOpOptions,

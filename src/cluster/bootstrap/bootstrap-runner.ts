@@ -9,11 +9,11 @@
 
 import type { Timer } from '../../base/clock.ts';
 import type { Signer } from '../../base/signer.ts';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import type { DataDirectory } from '../../replica/data-directory.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import type { BootstrapMessage } from '../../transport/messages/peer-messages.ts';
 import type { Handshake, PeerId } from '../../transport/transport.ts';
+import type { SignedBootstrap } from '../../wire/bootstrap-record.ts';
 import type { JoinDeps } from '../join/join-deps.ts';
 import { Bootstrap } from './rules/bootstrap.ts';
 import type { BootstrapInput, BootstrapOutput, Sighting } from './rules/bootstrap-io.ts';

@@ -9,7 +9,6 @@
  */
 
 import { QuorateError } from '../../base/errors.ts';
-import { describeCluster, joinOptions } from '../../proto/client/cluster-advice.ts';
 import type { LogBase, Membership } from '../../raft/types.ts';
 import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.ts';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
@@ -17,6 +16,7 @@ import type { StartupState } from '../../transport/messages/discovery-answers.ts
 import type { Greeting, Neighbour } from '../../transport/messages/greeting.ts';
 import type { BootstrapMessage } from '../../transport/messages/peer-messages.ts';
 import type { Handshake, PeerId } from '../../transport/transport.ts';
+import { describeCluster, joinOptions } from '../../wire/status/cluster-advice.ts';
 import type { Search } from '../discovery/address-prober.ts';
 import type { Seeds } from '../discovery/seeds.ts';
 import { Sightings } from '../discovery/sightings.ts';

@@ -8,10 +8,10 @@
  * write.
  */
 
-import { describeCluster } from '../../proto/client/cluster-advice.ts';
 import { whyIncompatible } from '../../replica/links/peers.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { encodeCommand } from '../../state/commands/command-codec.ts';
+import { describeCluster } from '../../wire/status/cluster-advice.ts';
 import type { ProbedServer, Search } from '../discovery/address-prober.ts';
 import type { Seeds } from '../discovery/seeds.ts';
 import type { OtherClusters } from '../gossip/other-clusters.ts';

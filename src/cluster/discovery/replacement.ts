@@ -6,10 +6,10 @@
  * because a rebuild from a copy of a directory, elsewhere, has the member's key too.
  */
 
-import { describeCluster } from '../../proto/client/cluster-advice.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { Handshake, PeerId } from '../../transport/transport.ts';
+import { describeCluster } from '../../wire/status/cluster-advice.ts';
 import type { ProbedServer } from './address-prober.ts';
 
 /** Halts a member if the dialled server has taken the place of its cluster. */

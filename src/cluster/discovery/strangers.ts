@@ -7,8 +7,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { OtherCluster } from '../../proto/client/client-messages.ts';
-import { secondClusterWarning } from '../../proto/client/cluster-advice.ts';
 import { canConnect, type Keys, type Neighbour } from '../../transport/messages/greeting.ts';
+import { secondClusterWarning } from '../../wire/status/cluster-advice.ts';
 
 /** The most clusters of the same name that are reported. */
 const reportedMax = 8;

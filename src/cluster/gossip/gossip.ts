@@ -13,11 +13,7 @@
 import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Timer } from '../../base/clock.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import type { DiskFitness } from '../../proto/client/problems.ts';
-import { addressesForRemote } from '../../proto/client/remote-view.ts';
-import type { Tags } from '../../proto/client/tags.ts';
 import type { Configuration, MemberId, MemberInfo } from '../../raft/types.ts';
-import { ClusterClock } from '../../replica/leases/cluster-clock.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import { ProbeGraph } from '../../replica/links/probe-topology.ts';
 import type { GossipOfReplica } from '../../replica/replica.ts';
@@ -29,8 +25,12 @@ import type {
 } from '../../transport/messages/member-record.ts';
 import { decodeSignedRecord, encodeSignedRecord } from '../../transport/messages/record-codec.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
+import type { DiskFitness } from '../../wire/status/problems.ts';
+import { addressesForRemote } from '../../wire/status/remote-view.ts';
+import type { Tags } from '../../wire/status/tags.ts';
 import type { HealthSource } from '../membership/member-tracker.ts';
 import type { GossipStatus } from '../membership/planner/plan.ts';
+import { ClusterClock } from './cluster-clock.ts';
 import { type GossipPorts, gossipTiming } from './gossip-options.ts';
 import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.ts';
 import type { OtherClusters } from './other-clusters.ts';

@@ -6,7 +6,6 @@
 
 import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Timer } from '../../base/clock.ts';
-import type { DiskFitness } from '../../proto/client/problems.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { ScrubReport } from '../../replica/health/scrub-report.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -16,6 +15,7 @@ import {
   standbysMax,
   unlinkedMax,
 } from '../../transport/messages/member-record.ts';
+import type { DiskFitness } from '../../wire/status/problems.ts';
 import type { MembershipRunner } from '../membership/membership-runner.ts';
 import type { Gossip } from './gossip.ts';
 

@@ -6,11 +6,11 @@
  * together.
  */
 
+import { validatePolicySettings } from '../../machine/policy-settings.ts';
 import type { MemberStatus, PolicyRow } from '../../proto/client/client-messages.ts';
-import type { OperatorResponse } from '../../proto/client/operator-methods.ts';
-import { validatePolicySettings } from '../../state/cluster/policy-settings.ts';
 import type { PolicySetting } from '../../state/commands/cluster-commands.ts';
 import type { PolicyState } from '../../state/snapshots/state-rows.ts';
+import type { OperatorResponse } from '../../wire/operator-methods.ts';
 import {
   checkPolicy,
   defaultPolicy,

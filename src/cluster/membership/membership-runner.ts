@@ -11,8 +11,6 @@
 
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { PlanReport, WhyReport } from '../../proto/client/client-messages.ts';
-import { membersMeantBy } from '../../proto/client/member-reference.ts';
-import type { OperatorResponse } from '../../proto/client/operator-methods.ts';
 import type { CoreStatus } from '../../raft/core.ts';
 import {
   type Configuration,
@@ -22,11 +20,13 @@ import {
   noMember,
   type Term,
 } from '../../raft/types.ts';
-import type { Outcome } from '../../replica/api.ts';
 import type { Driver, RejectedRequest } from '../../replica/consensus/driver.ts';
 import type { PartDeps } from '../../replica/part-deps.ts';
 import type { MembershipChanges, Replica } from '../../replica/replica.ts';
+import type { Outcome } from '../../serving/api.ts';
 import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.ts';
+import type { OperatorResponse } from '../../wire/operator-methods.ts';
+import { membersMeantBy } from '../../wire/status/member-reference.ts';
 import { type Answer, LeaderTransfer } from './leader-transfer.ts';
 import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.ts';
 import { explainPlan, explainRemovals } from './planner/explain.ts';

@@ -10,17 +10,17 @@
 import type { ErrorInfo } from '../../base/errors.ts';
 import { durationText } from '../../base/text/units.ts';
 import type { HistoryRow, ObservedStatus } from '../../proto/client/client-messages.ts';
-import { membersMeantBy } from '../../proto/client/member-reference.ts';
+import { noMember } from '../../raft/types.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { OperatorAnswer, Outcome } from '../../serving/api.ts';
+import { encodeCommand } from '../../state/commands/command-codec.ts';
 import {
   type OperatorMethod,
   type OperatorRequest,
   type OperatorResponse,
   validateNames,
-} from '../../proto/client/operator-methods.ts';
-import { noMember } from '../../raft/types.ts';
-import type { OperatorAnswer, Outcome } from '../../replica/api.ts';
-import type { Replica } from '../../replica/replica.ts';
-import { encodeCommand } from '../../state/commands/command-codec.ts';
+} from '../../wire/operator-methods.ts';
+import { membersMeantBy } from '../../wire/status/member-reference.ts';
 import type { ActivePolicy } from '../membership/active-policy.ts';
 import type { Control } from './control.ts';
 

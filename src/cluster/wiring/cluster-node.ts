@@ -12,11 +12,9 @@ import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Rng } from '../../base/rng.ts';
+import { mayRejoin } from '../../machine/may-rejoin.ts';
 import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.ts';
-import type { Tags } from '../../proto/client/tags.ts';
-import { verdictOf } from '../../proto/client/verdict.ts';
 import { type Configuration, type Index, type Membership, noMember } from '../../raft/types.ts';
-import type { Outcome, ReplicaApi } from '../../replica/api.ts';
 import { handleStoreError } from '../../replica/checkpoints/guarded-store.ts';
 import { type Driver, Refs } from '../../replica/consensus/driver.ts';
 import type { DataDirectory, OpenedLog } from '../../replica/data-directory.ts';
@@ -30,8 +28,10 @@ import {
   type ReplicaListener,
   type ReplicaOptions,
 } from '../../replica/replica.ts';
-import { ChangeNotifier } from '../../replica/watches/change-notifier.ts';
-import { mayRejoin } from '../../state/cluster/may-rejoin.ts';
+import type { Outcome, ReplicaApi } from '../../serving/api.ts';
+import { Hub } from '../../serving/messages/hub.ts';
+import { replicaApi } from '../../serving/replica-api.ts';
+import { ChangeNotifier } from '../../serving/watches/change-notifier.ts';
 import type { Greeting, Neighbour } from '../../transport/messages/greeting.ts';
 import type { ServerRole } from '../../transport/messages/member-record.ts';
 import type {
@@ -42,6 +42,8 @@ import type {
   Transport,
   TransportHandlers,
 } from '../../transport/transport.ts';
+import type { Tags } from '../../wire/status/tags.ts';
+import { verdictOf } from '../../wire/status/verdict.ts';
 import { type BootstrapPlan, BootstrapRunner } from '../bootstrap/bootstrap-runner.ts';
 import {
   ClusterFormation,
@@ -66,10 +68,8 @@ import { ActivePolicy } from '../membership/active-policy.ts';
 import { type ClusterReplica, MembershipRunner } from '../membership/membership-runner.ts';
 import { type HandoverCaller, OrderlyStop } from '../membership/orderly-stop.ts';
 import type { MembershipPolicy } from '../membership/planner/policy.ts';
-import { Hub } from '../messages/hub.ts';
 import { Control, type ControlDeps } from '../operator/control.ts';
 import { Operator } from '../operator/operator.ts';
-import { replicaApi } from './replica-api.ts';
 import { backupStatus, clusterStatus, ownFindings } from './status.ts';
 
 /** The leader's request to a member that it is about to remove, and for how long that member then

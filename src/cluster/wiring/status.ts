@@ -4,7 +4,7 @@
  * a cluster.
  */
 
-import { futureBackupMillisMax } from '../../base/limits.ts';
+import { futureBackupMillisMax } from '../../model/limits.ts';
 import type {
   ClusterStatus,
   Finding,
@@ -12,15 +12,15 @@ import type {
   MemberStatus,
   ObservedStatus,
 } from '../../proto/client/client-messages.ts';
-import { heldBackAlarm } from '../../proto/client/cluster-advice.ts';
-import { isAble } from '../../proto/client/fit-members.ts';
-import { advised, findingOf } from '../../proto/client/verdict.ts';
 import { isVoter } from '../../raft/configuration/quorum.ts';
 import type { CoreStatus } from '../../raft/core.ts';
 import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
 import { whyNoLeader } from '../../replica/leader-tracker.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.ts';
+import { heldBackAlarm } from '../../wire/status/cluster-advice.ts';
+import { isAble } from '../../wire/status/fit-members.ts';
+import { advised, findingOf } from '../../wire/status/verdict.ts';
 import type { Roster } from '../gossip/roster.ts';
 import { stallingLinks } from '../gossip/stalling-links.ts';
 import type { HealthSource } from '../membership/member-tracker.ts';

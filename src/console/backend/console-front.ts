@@ -27,7 +27,7 @@ import { browsing, errorOf } from '../../api/quorate/methods/browsing.ts';
 import { memberCall } from '../../api/quorate/methods/member-calls.ts';
 import type { Timer } from '../../base/clock.ts';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
-import { loginBytesMax } from '../../base/limits.ts';
+import { loginBytesMax } from '../../model/limits.ts';
 import {
   ConsoleDefinition,
   type Ticket,
@@ -37,7 +37,7 @@ import {
   type AuthenticateRequest,
   QuorateDefinition,
 } from '../../proto/generated/quorate/v1/quorate.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import { actions, logged } from './action-log.ts';
 import { Backups, type SaveBackup } from './backups.ts';
 import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.ts';

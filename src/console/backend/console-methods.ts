@@ -11,7 +11,6 @@ import {
   rowsMax,
 } from '../../api/quorate/methods/browsing.ts';
 import type { MemberAnswers } from '../../api/quorate/methods/member-calls.ts';
-import { ownMember } from '../../proto/client/fit-members.ts';
 import type {
   ConsoleDefinition,
   LoadRequest,
@@ -20,8 +19,9 @@ import type {
   TimelineResponse,
   Versions_Version,
 } from '../../proto/generated/quorate/console/v1/console.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import { authReport } from '../../state/commands/auth-commands.ts';
+import { ownMember } from '../../wire/status/fit-members.ts';
 import { clusterLoad } from './cluster-load.ts';
 import type { Library } from './library.ts';
 import { type LoadHistory, stepFor } from './load-history.ts';

@@ -10,11 +10,11 @@ import { failure } from '../../api/quorate/calls.ts';
 import { browsing, type View } from '../../api/quorate/methods/browsing.ts';
 import { Slices } from '../../api/quorate/methods/slices.ts';
 import { unlessThrown } from '../../base/errors.ts';
-import { streamsListedMax } from '../../base/limits.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
+import { streamsListedMax } from '../../model/limits.ts';
 import { defaultDeadLetterStream, failuresSuffix } from '../../proto/client/dead-letter-names.ts';
 import type { DeadLetters_Place } from '../../proto/generated/quorate/console/v1/console.ts';
-import type { Outcome, RecordsRead, StreamsListed } from '../../replica/api.ts';
+import type { Outcome, RecordsRead, StreamsListed } from '../../serving/api.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
 import { searchedMax } from './lease-queries.ts';
 

@@ -17,7 +17,7 @@ import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Timer } from '../../base/clock.ts';
 import { type Query, Update } from '../../proto/generated/quorate/console/v1/console.ts';
 import type { GrpcError } from '../../proto/grpc/grpc-status.ts';
-import { encode, type Writable } from '../../proto/protobuf.ts';
+import { encode, type Writable } from '../../wire/protobuf.ts';
 
 /** Most open streams, and most queries in each. */
 const readersMax = 32;

@@ -10,9 +10,9 @@ import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/methods/
 import { queueOf } from '../../api/quorate/methods/lock-methods.ts';
 import { Slices } from '../../api/quorate/methods/slices.ts';
 import { unlessThrown } from '../../base/errors.ts';
-import { formatLeaseId, type LeaseId, leaseIdOf64 } from '../../base/lease-id.ts';
 import { byteText, fromUtf8Text, textBytes } from '../../base/text/byte-text.ts';
 import { excerpt, finderOf } from '../../base/text/excerpts.ts';
+import { formatLeaseId, type LeaseId, leaseIdOf64 } from '../../model/lease-id.ts';
 import { parseShardKey } from '../../proto/client/shard-keys.ts';
 import type {
   Leases_Lease,

@@ -12,7 +12,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log, LogFields } from '../../base/log.ts';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
 import { TimelineEvent } from '../../proto/generated/quorate/console/v1/console.ts';
-import { encode } from '../../proto/protobuf.ts';
+import { encode } from '../../wire/protobuf.ts';
 import { describeEvent } from './event-sentences.ts';
 
 /** The most events that the timeline keeps. Beyond the limit, the oldest is dropped. */

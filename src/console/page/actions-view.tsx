@@ -5,7 +5,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { sizeText } from '../../base/text/units.ts';
-import { isAble } from '../../proto/client/fit-members.ts';
+import { isAble } from '../../wire/status/fit-members.ts';
 import { type ClusterStatus, healthOf, type MemberStatus, roleOf } from './cluster-picture.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import { Answer, Card, download, Headline, Health, Opens, ReadOnlyNote, Table } from './parts.tsx';

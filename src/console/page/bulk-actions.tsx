@@ -8,10 +8,10 @@
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { leaseIdOf64 } from '../../base/lease-id.ts';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import { excerpt } from '../../base/text/excerpts.ts';
 import { sizeText } from '../../base/text/units.ts';
+import { leaseIdOf64 } from '../../model/lease-id.ts';
 import { batchesOf } from '../../proto/client/key-batches.ts';
 import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.ts';
 import { formatKeyLine } from '../../proto/client/key-lines.ts';

@@ -4,8 +4,8 @@
 
 import type { VNode } from 'preact';
 import { sizeText } from '../../base/text/units.ts';
-import { tagsText } from '../../proto/client/tags.ts';
-import { toleranceText } from '../../proto/client/tolerance-text.ts';
+import { tagsText } from '../../wire/status/tags.ts';
+import { toleranceText } from '../../wire/status/tolerance-text.ts';
 import {
   ClusterPicture,
   type ClusterStatus,

@@ -4,9 +4,9 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { formatLeaseId } from '../../base/lease-id.ts';
 import { textBytes } from '../../base/text/byte-text.ts';
 import { sizeText } from '../../base/text/units.ts';
+import { formatLeaseId } from '../../model/lease-id.ts';
 import { Accordion, useOpened } from './accordion.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import { KeyDifference, KeyValue } from './decoded-value.tsx';

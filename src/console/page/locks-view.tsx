@@ -3,8 +3,8 @@
  */
 
 import type { VNode } from 'preact';
-import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.ts';
 import { textBytes } from '../../base/text/byte-text.ts';
+import { formatLeaseId, leaseIdsMeantBy } from '../../model/lease-id.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import {
   Answer,

@@ -14,7 +14,7 @@ import {
   Update,
 } from '../../proto/generated/json/quorate/console/v1/console.ts';
 import { QuorateDefinition } from '../../proto/generated/json/quorate/v1/quorate.ts';
-import type { Writable } from '../../proto/protobuf.ts';
+import type { Writable } from '../../wire/protobuf.ts';
 
 const methods = { ...QuorateDefinition.methods, ...ConsoleDefinition.methods };
 

@@ -4,7 +4,6 @@
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
-import * as v1 from '../generated/quorate/v1/quorate.ts';
 import {
   type Decoded,
   decode,
@@ -13,7 +12,8 @@ import {
   type MessageType,
   ProtobufError,
   type Writable,
-} from '../protobuf.ts';
+} from '../../wire/protobuf.ts';
+import * as v1 from '../generated/quorate/v1/quorate.ts';
 import type { ClusterStatus, ObservedStatus, Verdict } from './client-messages.ts';
 
 /** The generated definitions of the methods of `quorate.v1`, by method name. */

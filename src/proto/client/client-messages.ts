@@ -4,13 +4,13 @@
  * describes their fields. They add what a schema cannot say, such as the values of a string.
  */
 
-import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.ts';
 import type { Decoded } from '../../base/decoded.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
+import type { KeyRange, KeyValue, SameStream, StreamState } from '../../model/data.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type { ReplacedCluster } from '../../raft/types.ts';
+import type { CertificateExpiry } from '../../wire/status/certificate-expiry.ts';
+import type { DiskFitness, Problem } from '../../wire/status/problems.ts';
 import type * as v1 from '../generated/types/quorate/v1/quorate.ts';
-import type { CertificateExpiry } from './certificate-expiry.ts';
-import type { DiskFitness, Problem } from './problems.ts';
 
 export type { ReplacedCluster } from '../../raft/types.ts';
 

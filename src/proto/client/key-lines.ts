@@ -6,9 +6,9 @@
  */
 
 import { unlessThrown } from '../../base/errors.ts';
-import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../model/lease-id.ts';
 
 /** The contents of one line of an export of keys. */
 export interface KeyLine {

@@ -6,7 +6,7 @@
  * Invariant: once `next` returns null, the reader's events add up to the list.
  */
 
-import type { Tags } from './tags.ts';
+import type { Tags } from '../../wire/status/tags.ts';
 
 /** A server of the cluster, or a program that has joined it. */
 export interface ClusterMember {

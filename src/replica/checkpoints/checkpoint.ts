@@ -9,16 +9,16 @@
  * Invariant: a store with a header holds exactly the state at that entry.
  */
 
+import { compareBytes } from '../../base/byte-order.ts';
 import type { ReadableStore } from '../../base/store.ts';
 import { type RowChanges, type RowReader, StoreDamageError } from '../../base/store.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
-import { compareBytes } from '../../state/commands/byte-order.ts';
+import { StateDigest } from '../../machine/state-digest.ts';
 import type { Machine } from '../../state/machine.ts';
 import { MachineRestoring } from '../../state/restoring.ts';
 import { type RowBatch, Rows, rowsIn } from '../../state/rows/rows.ts';
 import { numberKey, withPrefix } from '../../state/rows/tables.ts';
 import { decodeRows, StateChunks } from '../../state/snapshots/state-codec.ts';
-import { StateDigest } from '../../state/snapshots/state-digest.ts';
 import {
   decodeSnapshotHeader,
   encodeSnapshotHeader,

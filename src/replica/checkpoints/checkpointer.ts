@@ -17,11 +17,11 @@ import { Lane } from '../../base/scheduler.ts';
 import type { StoreError } from '../../base/store.ts';
 import { mebibyte } from '../../base/text/units.ts';
 import type { Entry, Index, LogBase } from '../../raft/types.ts';
+import { freeBytesOf } from '../../serving/reads/read-holds.ts';
 import type { Machine } from '../../state/machine.ts';
 import { isOutOfSpace } from '../../storage/disk/disk.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
 import type { PartDeps } from '../part-deps.ts';
-import { freeBytesOf } from '../reads/read-holds.ts';
 import { Checkpoint } from './checkpoint.ts';
 import type { GuardedStore } from './guarded-store.ts';
 

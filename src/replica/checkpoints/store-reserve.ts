@@ -10,10 +10,10 @@
 
 import type { StoreError, StoreRoom } from '../../base/store.ts';
 import { mebibyte } from '../../base/text/units.ts';
+import { freeBytesOf } from '../../serving/reads/read-holds.ts';
 import { isOutOfSpace } from '../../storage/disk/disk.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
 import type { PartDeps } from '../part-deps.ts';
-import { freeBytesOf } from '../reads/read-holds.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
 /** The reserve of an empty store, bytes: a checkpoint may then change 128 scattered rows. A log

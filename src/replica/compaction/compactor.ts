@@ -16,11 +16,11 @@
 import { assert } from '../../base/assert.ts';
 import { Lane } from '../../base/scheduler.ts';
 import type { Index, LogBase } from '../../raft/types.ts';
+import { freeBytesOf, isDiskShort } from '../../serving/reads/read-holds.ts';
 import type { Machine } from '../../state/machine.ts';
 import type { RetainedRanges } from '../../state/streams/retained-ranges.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
 import type { PartDeps } from '../part-deps.ts';
-import { freeBytesOf, isDiskShort } from '../reads/read-holds.ts';
 
 /** Entries are kept for followers that were heard within this time, milliseconds. A host that
  * reboots is back by then. */

@@ -14,6 +14,7 @@ import type { Timer } from '../../base/clock.ts';
 import { Lane } from '../../base/scheduler.ts';
 import { ViewEndedError } from '../../base/store.ts';
 import type { Index } from '../../raft/types.ts';
+import { shortDisk } from '../../serving/reads/read-holds.ts';
 import type { Machine } from '../../state/machine.ts';
 import type { RetainedRecords } from '../../state/streams/retained-records.ts';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
@@ -24,7 +25,6 @@ import type {
   LogStore,
 } from '../../storage/log/log-store.ts';
 import type { PartDeps } from '../part-deps.ts';
-import { shortDisk } from '../reads/read-holds.ts';
 import {
   type ReadFailure,
   type RetainedEntryDeps,

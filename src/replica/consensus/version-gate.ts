@@ -10,19 +10,19 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { Index } from '../../raft/types.ts';
 import {
   type VersionOutlook,
   type VersionWitness,
   versionOutlook,
   whyNotNewer,
-} from '../../state/cluster/version-outlook.ts';
+} from '../../machine/version-outlook.ts';
+import type { Index } from '../../raft/types.ts';
+import type { AuthUpgrade } from '../../serving/users/auth-upgrade.ts';
 import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.ts';
 import type { Machine } from '../../state/machine.ts';
 import type { MachineVersions } from '../../state/versions.ts';
 import type { RecordSource } from '../../transport/messages/member-record.ts';
 import type { PartDeps } from '../part-deps.ts';
-import type { AuthUpgrade } from './auth-upgrade.ts';
 
 /** How often the leader checks whether all members support a newer version, milliseconds. */
 const checkMillis = 200;

@@ -17,7 +17,6 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { DiskFitness } from '../../proto/client/problems.ts';
 import { isVoter, quorumIndex } from '../../raft/configuration/quorum.ts';
 import type { Message } from '../../raft/messages.ts';
 import { entryBytes } from '../../raft/replication/log.ts';
@@ -27,6 +26,7 @@ import { tryDecodeCommand } from '../../state/commands/command-codec.ts';
 import { weightOf } from '../../state/formats.ts';
 import type { Machine } from '../../state/machine.ts';
 import type { LogStore, Shortage } from '../../storage/log/log-store.ts';
+import type { DiskFitness } from '../../wire/status/problems.ts';
 import type { Requests } from '../consensus/requests.ts';
 import type { PartDeps } from '../part-deps.ts';
 

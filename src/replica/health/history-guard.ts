@@ -16,6 +16,7 @@ import {
   type TermStart,
 } from '../../raft/replication/lost-entries.ts';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import {
   decodeHistory,
   encodeHistory,
@@ -23,7 +24,6 @@ import {
   noNotes,
   termStartsMax,
 } from '../../storage/codecs/notes-codec.ts';
-import type { ReplicaApi } from '../api.ts';
 import type { PartDeps } from '../part-deps.ts';
 
 /** The name of the request for a leader's committed terms (`ReplicaApi.askMember`). */

@@ -12,13 +12,13 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Lane } from '../../base/scheduler.ts';
 import { ViewEndedError } from '../../base/store.ts';
+import { StateDigest } from '../../machine/state-digest.ts';
 import type { Index } from '../../raft/types.ts';
 import { encodeCommand } from '../../state/commands/command-codec.ts';
 import type { FrozenKeys } from '../../state/keys/frozen-keys.ts';
 import type { Machine } from '../../state/machine.ts';
 import { canonicalRows } from '../../state/snapshots/canonical-rows.ts';
 import { StateChunks } from '../../state/snapshots/state-codec.ts';
-import { StateDigest } from '../../state/snapshots/state-digest.ts';
 import type { FrozenState } from '../../state/snapshots/state-rows.ts';
 import { logBaseToJson } from '../../storage/codecs/configuration-codec.ts';
 import type { RecordSource, StateHash } from '../../transport/messages/member-record.ts';

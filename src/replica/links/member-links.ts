@@ -8,9 +8,9 @@
 
 import { trimBuffer } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import { errorForRemote } from '../../proto/client/remote-view.ts';
 import type { Message } from '../../raft/messages.ts';
 import { type MemberId, type Membership, noMember } from '../../raft/types.ts';
+import type { CommandOutcome } from '../../serving/api.ts';
 import {
   decodeForward,
   encodeForward,
@@ -18,7 +18,7 @@ import {
 } from '../../transport/messages/forward-codec.ts';
 import { decodeMessage, encodeMessage } from '../../transport/messages/message-codec.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
-import type { CommandOutcome } from '../api.ts';
+import { errorForRemote } from '../../wire/status/remote-view.ts';
 import type { ForwardPort, Requests } from '../consensus/requests.ts';
 import { type NoLeader, whyNoLeader } from '../leader-tracker.ts';
 import type { PartDeps } from '../part-deps.ts';

@@ -18,10 +18,10 @@ import {
   parseAddress,
   portOf,
 } from '../../base/encoding/addresses.ts';
-import { addressesForRemote } from '../../proto/client/remote-view.ts';
 import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.ts';
 import type { RestoredReport } from '../../transport/messages/handshake.ts';
 import type { Handshake, LinkPath, PeerId, Transport } from '../../transport/transport.ts';
+import { addressesForRemote } from '../../wire/status/remote-view.ts';
 import { probeTopology } from './probe-topology.ts';
 
 /** The most peers in the address book. Beyond this limit, a new peer replaces an unused peer. */

@@ -7,6 +7,8 @@
 
 import type { RaftCore } from '../../raft/core.ts';
 import type { Index, LogBase, MemberId, Membership } from '../../raft/types.ts';
+import type { LogRead, Outcome } from '../../serving/api.ts';
+import { freeBytesOf } from '../../serving/reads/read-holds.ts';
 import type { Machine } from '../../state/machine.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.ts';
@@ -19,7 +21,6 @@ import {
   type TransferMessage,
 } from '../../transport/messages/transfer-codec.ts';
 import type { PeerId } from '../../transport/transport.ts';
-import type { LogRead, Outcome } from '../api.ts';
 import {
   Checkpointer,
   type CheckpointOptions,
@@ -35,7 +36,6 @@ import type { DiskNews } from '../health/disk-alarm.ts';
 import { ScrubReport } from '../health/scrub-report.ts';
 import type { Peers } from '../links/peers.ts';
 import type { PartDeps } from '../part-deps.ts';
-import { freeBytesOf } from '../reads/read-holds.ts';
 import { Backups } from './backups.ts';
 import { encodeState } from './outgoing-snapshot.ts';
 import { SnapshotOrders } from './snapshot-orders.ts';

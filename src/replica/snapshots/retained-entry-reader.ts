@@ -9,13 +9,13 @@
 
 import { ViewEndedError } from '../../base/store.ts';
 import type { Entry, Index } from '../../raft/types.ts';
+import { shortDisk } from '../../serving/reads/read-holds.ts';
 import { onlyRecords } from '../../state/commands/command-codec.ts';
 import type { RetainedEntry, RetainedRecords } from '../../state/streams/retained-records.ts';
 import { entryHeaderBytes } from '../../storage/codecs/entry-codec.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import type { IndexRange, LogStore } from '../../storage/log/log-store.ts';
 import type { PartDeps } from '../part-deps.ts';
-import { shortDisk } from '../reads/read-holds.ts';
 
 /** Entries that are looked up in one turn of the event loop: about a millisecond. */
 const entriesAtOnce = 1024;

@@ -9,8 +9,8 @@ import { TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
 import { unlessThrown } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.ts';
 import { type Certificates, certificateOf } from '../../transport/port/http-access.ts';
+import { type CertificateExpiry, expirySoonMillis } from '../../wire/status/certificate-expiry.ts';
 
 /** How long the computed expiry times are cached for the status, milliseconds. */
 const cacheMillis = 5000;

@@ -7,7 +7,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Claims, LoginOptions } from '../../api/auth/logins.ts';
 import { unlessThrown } from '../../base/errors.ts';
-import { tokenKeyBytes } from '../../base/limits.ts';
+import { tokenKeyBytes } from '../../model/limits.ts';
 import type { ServerConfig } from '../settings/config.ts';
 import { BcryptThread } from './bcrypt-thread.ts';
 import { Passwords, type PasswordsDeps } from './passwords.ts';

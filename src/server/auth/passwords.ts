@@ -14,7 +14,7 @@ import type { Attempt } from '../../api/auth/logins.ts';
 import type { BaseDeps } from '../../base/base-deps.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Rate } from '../../base/token-bucket.ts';
-import type { Outcome } from '../../replica/api.ts';
+import type { Outcome } from '../../serving/api.ts';
 import { FairQueue } from '../../transport/port/fair-queue.ts';
 import type { BcryptThread } from './bcrypt-thread.ts';
 

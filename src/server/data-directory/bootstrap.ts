@@ -14,11 +14,11 @@ import {
   clusterIdOf,
   type Hash,
 } from '../../cluster/bootstrap/rules/bootstrap-record.ts';
-import type { BootstrapMember, SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import type { LogBase, Membership } from '../../raft/types.ts';
 import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.ts';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
 import { promised } from '../../storage/disk/disk-errors.ts';
+import type { BootstrapMember, SignedBootstrap } from '../../wire/bootstrap-record.ts';
 
 /** SHA-256, hex. */
 export const sha256: Hash = (bytes) => hash('sha256', bytes, 'hex');

@@ -22,7 +22,6 @@ import type { Clock } from '../../base/clock.ts';
 import type { PeerAddresses } from '../../base/encoding/address-list.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
 import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.ts';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import { isVoter } from '../../raft/configuration/quorum.ts';
 import type { LogBase, Membership } from '../../raft/types.ts';
 import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.ts';
@@ -50,6 +49,7 @@ import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/sn
 import { addonPath } from '../../storage/store/addon-path.ts';
 import { LmdbStore } from '../../storage/store/lmdb-store.ts';
 import { generatePeerKey } from '../../transport/libp2p/peer-key.ts';
+import type { SignedBootstrap } from '../../wire/bootstrap-record.ts';
 import { peekIdentity } from '../migrations/migrate-directory.ts';
 import { randomHex, readBootstrap } from './bootstrap.ts';
 import { ConsumedSnapshot } from './consumed-snapshot.ts';

@@ -7,12 +7,12 @@
  */
 
 import { hostname } from 'node:os';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import type { Membership } from '../../raft/types.ts';
 import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.ts';
 import { attempted } from '../../storage/disk/disk-errors.ts';
 import { newestConfiguration } from '../../storage/log/log-store.ts';
 import { checkLog } from '../../storage/offline/log-check.ts';
+import type { SignedBootstrap } from '../../wire/bootstrap-record.ts';
 import { peekIdentity } from '../migrations/migrate-directory.ts';
 import { settings } from '../settings/settings.ts';
 import { randomHex } from './bootstrap.ts';

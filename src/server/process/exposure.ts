@@ -7,7 +7,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
 import type { Log } from '../../base/log.ts';
-import type { ReplicaApi } from '../../replica/api.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import type { NetworkSecret } from '../../transport/network/network-secret.ts';
 import type { SettingValues } from '../settings/settings.ts';
 

@@ -14,8 +14,8 @@ import {
   parseTypedAddress,
 } from '../../base/encoding/addresses.ts';
 import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.ts';
-import { type Tags, whyNoTags } from '../../proto/client/tags.ts';
 import { listingLimits } from '../../state/commands/cluster-commands.ts';
+import { type Tags, whyNoTags } from '../../wire/status/tags.ts';
 
 /** A kind of value that a setting can have, such as a duration or a file: how it is parsed, and how
  * the help shows it. */

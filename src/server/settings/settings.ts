@@ -8,13 +8,13 @@
  */
 
 import * as v from 'valibot';
+import { formatSize, mebibyte } from '../../base/text/units.ts';
 import {
   commandBytesMax,
   keyHistorySetting,
   recordBytesMaxDefault,
   txnOpsMax,
-} from '../../base/limits.ts';
-import { formatSize, mebibyte } from '../../base/text/units.ts';
+} from '../../model/limits.ts';
 import { serverRoles } from '../../transport/messages/member-record.ts';
 import {
   accounts,

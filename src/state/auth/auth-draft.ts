@@ -7,6 +7,7 @@
 
 import sortedBTree from 'sorted-btree';
 import { unreachable } from '../../base/assert.ts';
+import { compareBytes } from '../../base/byte-order.ts';
 import { byteText } from '../../base/text/byte-text.ts';
 import type { Index } from '../../raft/types.ts';
 import {
@@ -21,7 +22,6 @@ import {
   root,
   type User,
 } from '../commands/auth-commands.ts';
-import { compareBytes } from '../commands/byte-order.ts';
 
 type Tree<Value> = InstanceType<typeof sortedBTree.default<string, Value>>;
 

@@ -6,10 +6,10 @@
  * user.
  */
 
-import type { GroupName } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import { leasesMax } from '../../base/limits.ts';
 import { type ByteText, byteText } from '../../base/text/byte-text.ts';
+import type { GroupName } from '../../model/data.ts';
+import { leasesMax } from '../../model/limits.ts';
 import {
   type Access,
   type AuthState,

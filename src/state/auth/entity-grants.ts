@@ -5,14 +5,14 @@
  * Invariant: a user without any permission `host` gets no right to write a key from here.
  */
 
+import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import {
   callMark,
   entitiesPrefix,
   inSet,
   methodOfSend,
   operatorMark,
-} from '../../base/entity-names.ts';
-import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
+} from '../../model/entity-names.ts';
 import { type Access, methodMark, type Permission } from '../commands/auth-commands.ts';
 import { prefixEnd } from '../commands/built-commands.ts';
 import { isWithin, spanOf } from '../keys/key-span.ts';

@@ -3,9 +3,9 @@
  * lacks `call` or `host`, so the message has the command that grants that.
  */
 
-import { inSet, methodOfSend, methodOfTopic, operatorMark } from '../../base/entity-names.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
+import { inSet, methodOfSend, methodOfTopic, operatorMark } from '../../model/entity-names.ts';
 import type { Access, AuthState, User } from '../commands/auth-commands.ts';
 import { shardsOfEntities } from './entity-grants.ts';
 

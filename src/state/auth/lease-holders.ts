@@ -10,8 +10,8 @@
 
 import { decode, encode, record, text, u32 } from '../../base/encoding/format.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import { utf8Text } from '../../base/text/byte-text.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import { type AuthState, authNameBytesMax } from '../commands/auth-commands.ts';
 import { type Command, operationsOf } from '../commands/commands.ts';
 import type { WriteOp } from '../commands/key-commands.ts';

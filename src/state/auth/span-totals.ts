@@ -8,8 +8,8 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import { ascending } from '../../base/byte-order.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
-import { ascending } from '../commands/byte-order.ts';
 import type { KeySpan } from '../keys/key-span.ts';
 
 /** A collection of items with names and sizes, such as keys. */

@@ -4,7 +4,7 @@
  * behave as in etcd. Source: etcd's files `auth/store.go` and `apply/apply_auth.go`.
  */
 
-import type { KeyRange } from '../../base/data.ts';
+import { compareBytes } from '../../base/byte-order.ts';
 import type { Fields, UnionOf } from '../../base/encoding/format.ts';
 import {
   bytes,
@@ -18,11 +18,11 @@ import {
   word,
 } from '../../base/encoding/format.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { KeyRange } from '../../model/data.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type { Index } from '../../raft/types.ts';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
-import { compareBytes } from './byte-order.ts';
 
 /** The name of the administrator, and of the role that may do everything. */
 export const root = 'root';

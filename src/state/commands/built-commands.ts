@@ -4,6 +4,9 @@
  * that all these need. So these commands mean the same in every protocol.
  */
 
+import { joinBytes } from '../../base/encoding/join-bytes.ts';
+import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { utf8Bytes } from '../../base/text/utf8.ts';
 import type {
   AddResult,
   DeleteRangeResult,
@@ -12,12 +15,9 @@ import type {
   KeyResult,
   PutResult,
   RangeResult,
-} from '../../base/data.ts';
-import { joinBytes } from '../../base/encoding/join-bytes.ts';
-import { invalidInput, QuorateError } from '../../base/errors.ts';
-import { keyBytesMax } from '../../base/limits.ts';
-import type { SessionTag } from '../../base/sessions/session-tag.ts';
-import { utf8Bytes } from '../../base/text/utf8.ts';
+} from '../../model/data.ts';
+import { keyBytesMax } from '../../model/limits.ts';
+import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import {
   type Access,
   action,

@@ -4,6 +4,7 @@
  * them. Payload bytes are not interpreted here.
  */
 
+import type { ErrorInfo } from '../../base/errors.ts';
 import type {
   AddResult,
   DeleteRangeResult,
@@ -12,9 +13,8 @@ import type {
   SameStream,
   StreamState,
   TxnResult,
-} from '../../base/data.ts';
-import type { ErrorInfo } from '../../base/errors.ts';
-import type { SessionTag } from '../../base/sessions/session-tag.ts';
+} from '../../model/data.ts';
+import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import type { Index, Term } from '../../raft/types.ts';
 import type { ZnodeCommand, ZnodeReply } from '../zookeeper/znode-commands.ts';
 import type { AuthReply, ChangeAuth } from './auth-commands.ts';

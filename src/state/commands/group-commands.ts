@@ -6,7 +6,6 @@
  * Source: docs/adr/0022.
  */
 
-import type { RecordRetry } from '../../base/data.ts';
 import type { UnionOf } from '../../base/encoding/format.ts';
 import {
   added,
@@ -20,7 +19,8 @@ import {
   u16,
   u64,
 } from '../../base/encoding/format.ts';
-import { leasesPerCommandMax } from '../../base/limits.ts';
+import type { RecordRetry } from '../../model/data.ts';
+import { leasesPerCommandMax } from '../../model/limits.ts';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
 
 /** The byte format of the name of a stream or group. The state machine enforces a lower limit. */

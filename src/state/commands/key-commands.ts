@@ -5,11 +5,11 @@
  * opaque bytes.
  */
 
-import type { KeyRange, KeyValue, SortTarget } from '../../base/data.ts';
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
-import type { SessionTag } from '../../base/sessions/session-tag.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
+import type { KeyRange, KeyValue, SortTarget } from '../../model/data.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
+import type { SessionTag } from '../../model/sessions/session-tag.ts';
 
 /** Writes one key. */
 export interface PutOp {

@@ -5,15 +5,15 @@
  * Locks, elections and shards are keys, machines are streams, and so are their permissions.
  */
 
+import { compareBytes } from '../../base/byte-order.ts';
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
-import { callMark, prefixOfSet } from '../../base/entity-names.ts';
-import { topicBytesMax } from '../../base/limits.ts';
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
 import { isOneLine } from '../../base/text/one-line.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { callMark, prefixOfSet } from '../../model/entity-names.ts';
+import { topicBytesMax } from '../../model/limits.ts';
 import { actions, methodMark, type NameRange, type Permission, spaces } from './auth-commands.ts';
 import { prefixEnd } from './built-commands.ts';
-import { compareBytes } from './byte-order.ts';
 
 /** What a permission can be for. */
 export const permissionKinds = [

@@ -4,9 +4,9 @@
  * name earlier.
  */
 
-import { streamNameBytesMax } from '../../base/limits.ts';
 import { isOneLine } from '../../base/text/one-line.ts';
 import { utf8Length } from '../../base/text/utf8.ts';
+import { streamNameBytesMax } from '../../model/limits.ts';
 
 /** Returns in one line why `name` is not valid, or null when it is. */
 export function validateStreamName(name: string): string | null {

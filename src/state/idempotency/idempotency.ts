@@ -17,10 +17,10 @@
  * Source: docs/adr/0017 and 0029.
  */
 
-import type { KeyResult } from '../../base/data.ts';
 import { decode, encode } from '../../base/encoding/format.ts';
-import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.ts';
 import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.ts';
+import type { KeyResult } from '../../model/data.ts';
+import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../model/limits.ts';
 import { type AuthState, root } from '../commands/auth-commands.ts';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.ts';
 import { rejected } from '../commands/rejected.ts';

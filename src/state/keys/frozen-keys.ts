@@ -9,7 +9,7 @@
 import sortedBTree from 'sorted-btree';
 import { trimBuffer } from '../../base/encoding/join-bytes.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
-import type { StateDigest } from '../snapshots/state-digest.ts';
+import type { StateDigest } from '../../machine/state-digest.ts';
 import type { KeyChange } from './key-history.ts';
 import { liveOf } from './key-index.ts';
 import type { KeyReader } from './key-reader.ts';

@@ -8,8 +8,8 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
-import { keysAnsweredMax } from '../../base/limits.ts';
 import { type ByteText, byteText } from '../../base/text/byte-text.ts';
+import { keysAnsweredMax } from '../../model/limits.ts';
 import type { DeleteRangeOp, PutOp, RangeOp } from '../commands/key-commands.ts';
 import { KeyDraft } from './key-draft.ts';
 import { bytesIn, isAskedFor, orderOf, ValueOrder } from './key-scan.ts';

@@ -3,7 +3,6 @@
  * their results. Decoded byte fields share memory with the input.
  */
 
-import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.ts';
 import {
   added,
   bytes,
@@ -27,8 +26,9 @@ import {
   word,
 } from '../../base/encoding/format.ts';
 import { error } from '../../base/encoding/rejection-format.ts';
-import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.ts';
-import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../model/data.ts';
+import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../model/limits.ts';
+import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
 import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.ts';
 import type {

@@ -9,10 +9,10 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { KeyValue } from '../../base/data.ts';
 import { lengthOf, trimBuffer } from '../../base/encoding/join-bytes.ts';
 import type { ValueUse } from '../../base/store.ts';
 import { type ByteText, textBytes } from '../../base/text/byte-text.ts';
+import type { KeyValue } from '../../model/data.ts';
 import { RecentlyUsed } from '../rows/recently-used.ts';
 import { overlap } from '../rows/sections.ts';
 import { StateRowError } from '../snapshots/state-rows.ts';

@@ -8,10 +8,10 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { RangeResult } from '../../base/data.ts';
+import { compareBytes } from '../../base/byte-order.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import { counterMax, keysAnsweredMax } from '../../base/limits.ts';
-import { compareBytes } from '../commands/byte-order.ts';
+import type { RangeResult } from '../../model/data.ts';
+import { counterMax, keysAnsweredMax } from '../../model/limits.ts';
 import type { RangeOp } from '../commands/key-commands.ts';
 import { KeyEncoder } from './key-encoder.ts';
 import { liveOf } from './key-index.ts';

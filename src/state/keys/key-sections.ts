@@ -7,8 +7,8 @@
  */
 
 import type { Format } from '../../base/encoding/format.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type { Rows } from '../rows/rows.ts';
 import { type SectionOf, Sections } from '../rows/sections.ts';
 import { table } from '../rows/tables.ts';

@@ -8,8 +8,8 @@
 
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 
 /** The longest value that is stored inline with its version, in bytes, which saves a read. A longer
  * value has a row of its own, so it is written once, and scans and deletions of keys do not read

@@ -5,10 +5,10 @@
  * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
  */
 
-import type { KeyRange } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import { keyBytesMax, scannedKeysMax } from '../../base/limits.ts';
 import { byteText } from '../../base/text/byte-text.ts';
+import type { KeyRange } from '../../model/data.ts';
+import { keyBytesMax, scannedKeysMax } from '../../model/limits.ts';
 import type { Compare, RangeOp, TxnOp } from '../commands/key-commands.ts';
 import { addsKey } from '../commands/op-traits.ts';
 import { keyKibOf } from './key-sections.ts';

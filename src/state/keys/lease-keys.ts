@@ -9,8 +9,8 @@
 
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import { firstKeyIn, type Rows, rowsIn } from '../rows/rows.ts';
 import { numberKey, table, withPrefix } from '../rows/tables.ts';
 import { deletedBy, type KeySections } from './key-sections.ts';

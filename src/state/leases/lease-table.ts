@@ -7,8 +7,8 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { LeaseId } from '../../base/lease-id.ts';
-import { ascending } from '../commands/byte-order.ts';
+import { ascending } from '../../base/byte-order.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type { RowOf } from '../snapshots/state-rows.ts';
 
 /** One lease. The object is never modified, only replaced, so that snapshots can share it. */

@@ -12,9 +12,9 @@
  */
 
 import { assert, unreachable } from '../../base/assert.ts';
-import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.ts';
-import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
+import { formatLeaseId, type LeaseId, leaseNotFound } from '../../model/lease-id.ts';
+import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.ts';
 import type { LeaseCommand, LogTime } from '../commands/lease-commands.ts';

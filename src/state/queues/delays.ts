@@ -8,10 +8,10 @@
  * delay ends early.
  */
 
-import type { GroupName } from '../../base/data.ts';
 import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.ts';
-import { streamNameBytesMax } from '../../base/limits.ts';
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import type { GroupName } from '../../model/data.ts';
+import { streamNameBytesMax } from '../../model/limits.ts';
 import type { Rows } from '../rows/rows.ts';
 import { numberInKey, numberKey } from '../rows/tables.ts';
 import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.ts';

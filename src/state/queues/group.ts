@@ -9,8 +9,8 @@
 
 import sortedBTree from 'sorted-btree';
 import { assert } from '../../base/assert.ts';
-import type { GroupName, GroupState } from '../../base/data.ts';
 import { decode, encode, u64 } from '../../base/encoding/format.ts';
+import type { GroupName, GroupState } from '../../model/data.ts';
 import type { Rows } from '../rows/rows.ts';
 import { numberInKey } from '../rows/tables.ts';
 import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshots/state-rows.ts';

@@ -9,10 +9,10 @@
  * Source: docs/adr/0022.
  */
 
-import type { GroupName, GroupState } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import { type LeaseId, leaseNotFound } from '../../base/lease-id.ts';
-import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../base/limits.ts';
+import type { GroupName, GroupState } from '../../model/data.ts';
+import { type LeaseId, leaseNotFound } from '../../model/lease-id.ts';
+import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, Reply } from '../commands/commands.ts';
 import type { Consume, GroupCommand } from '../commands/group-commands.ts';

@@ -8,9 +8,9 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import type { GroupName } from '../../base/data.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
-import { heldByLeaseMax, heldRecordsMax } from '../../base/limits.ts';
+import type { GroupName } from '../../model/data.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
+import { heldByLeaseMax, heldRecordsMax } from '../../model/limits.ts';
 import type { RowOf } from '../snapshots/state-rows.ts';
 import type { Group } from './group.ts';
 

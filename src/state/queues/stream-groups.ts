@@ -6,7 +6,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { ascending } from '../commands/byte-order.ts';
+import { ascending } from '../../base/byte-order.ts';
 import type { Hold } from '../streams/stream-holds.ts';
 import type { Group } from './group.ts';
 

@@ -7,7 +7,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { ascending } from '../commands/byte-order.ts';
+import { ascending } from '../../base/byte-order.ts';
 
 /** The new values of changed rows, sorted by key. A null value marks a deleted row. */
 type Tree = InstanceType<typeof sortedBTree.default<string, Uint8Array | null>>;

@@ -8,10 +8,10 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import { ascending } from '../../base/byte-order.ts';
 import { decode, encode, type Format } from '../../base/encoding/format.ts';
 import type { RowSpan } from '../../base/store.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
-import { ascending } from '../commands/byte-order.ts';
 import { type Rows, rowsIn } from './rows.ts';
 import { withPrefix } from './tables.ts';
 

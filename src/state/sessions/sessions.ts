@@ -10,10 +10,10 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { KeyResult, KeyValue } from '../../base/data.ts';
 import { decode, encode } from '../../base/encoding/format.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { SessionTag } from '../../base/sessions/session-tag.ts';
+import type { KeyResult, KeyValue } from '../../model/data.ts';
+import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import type { Index } from '../../raft/types.ts';
 import type { Caller, SessionCaller } from '../commands/auth-commands.ts';
 import type { SessionCommand } from '../commands/cluster-commands.ts';

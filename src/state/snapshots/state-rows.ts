@@ -20,7 +20,7 @@ import {
   u64,
   u64OrNull,
 } from '../../base/encoding/format.ts';
-import { frameBytesMax, streamNameBytesMax } from '../../base/limits.ts';
+import { frameBytesMax, streamNameBytesMax } from '../../model/limits.ts';
 import type { LogBase } from '../../raft/types.ts';
 import type { RowTable } from '../command-format.ts';
 import type { Limits } from '../commands/auth-commands.ts';

@@ -7,7 +7,7 @@
  */
 
 import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.ts';
-import { streamNameBytesMax } from '../../base/limits.ts';
+import { streamNameBytesMax } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { Rows } from '../rows/rows.ts';
 import type { RowOf } from '../snapshots/state-rows.ts';

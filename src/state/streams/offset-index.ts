@@ -10,7 +10,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { batchRecordsMax } from '../../base/limits.ts';
+import { batchRecordsMax } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { KeptRecords, RecordPosition } from '../commands/commands.ts';
 import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';

@@ -2,7 +2,6 @@
  * The byte formats of the commands about streams, and of their replies.
  */
 
-import type { Retention, StreamState, StreamView } from '../../base/data.ts';
 import {
   added,
   flag,
@@ -17,7 +16,8 @@ import {
   union,
   type Variants,
 } from '../../base/encoding/format.ts';
-import { commandBytesMax, streamViewsReported } from '../../base/limits.ts';
+import type { Retention, StreamState, StreamView } from '../../model/data.ts';
+import { commandBytesMax, streamViewsReported } from '../../model/limits.ts';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
 import type {
   Append,

@@ -8,8 +8,8 @@
  * machine: only its next snapshot does.
  */
 
-import type { GroupName } from '../../base/data.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { GroupName } from '../../model/data.ts';
 import type { StreamChange } from '../commands/commands.ts';
 import { isMachineStream } from './machine-streams.ts';
 import type { Stream } from './stream.ts';

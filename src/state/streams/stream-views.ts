@@ -4,8 +4,8 @@
  * except the newest; their numbers are not reused.
  */
 
-import type { StreamView } from '../../base/data.ts';
-import { streamViewsReported } from '../../base/limits.ts';
+import type { StreamView } from '../../model/data.ts';
+import { streamViewsReported } from '../../model/limits.ts';
 import { type RowOf, StateRowError, streamPartMax } from '../snapshots/state-rows.ts';
 
 /** The most views (ranges of records) that a stream keeps. Opening another view is rejected until

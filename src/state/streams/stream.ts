@@ -9,7 +9,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { Retention, StreamState } from '../../base/data.ts';
+import type { Retention, StreamState } from '../../model/data.ts';
 import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, RecordPosition } from '../commands/commands.ts';
 import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshots/state-rows.ts';

@@ -8,12 +8,12 @@
 
 import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.ts';
-import type { AppendOpResult, StreamState } from '../../base/data.ts';
+import { ascending } from '../../base/byte-order.ts';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import { batchRecordsMax, counterMax } from '../../base/limits.ts';
+import type { AppendOpResult, StreamState } from '../../model/data.ts';
+import { batchRecordsMax, counterMax } from '../../model/limits.ts';
 import type { Index, LogBase } from '../../raft/types.ts';
-import { ascending } from '../commands/byte-order.ts';
 import type {
   Append,
   ApplyMeta,

@@ -19,7 +19,7 @@ import {
   union,
 } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import { commandBytesMax, txnOpsMax } from '../../base/limits.ts';
+import { commandBytesMax, txnOpsMax } from '../../model/limits.ts';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
 import { caller } from '../commands/auth-commands.ts';
 import { quotaPath } from './znode-path.ts';

@@ -8,7 +8,7 @@
  */
 
 import { assert, unreachable } from '../../base/assert.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import { type Need, named, toRead, toWrite } from '../commands/auth-commands.ts';
 import { prefixed } from '../commands/built-commands.ts';
 import { allows, permission, storedAcl } from './acl.ts';

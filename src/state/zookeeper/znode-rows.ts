@@ -12,8 +12,8 @@ import {
   u32,
   u64,
 } from '../../base/encoding/format.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
-import { commandBytesMax } from '../../base/limits.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
+import { commandBytesMax } from '../../model/limits.ts';
 import type { RowTable } from '../command-format.ts';
 import { type Caller, caller } from '../commands/auth-commands.ts';
 import { blob, type Identity, identities } from './znode-commands.ts';

@@ -7,9 +7,9 @@
  */
 
 import { firstIndex } from '../../base/collections/search.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { RowSpan } from '../../base/store.ts';
 import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import type { KeySpan } from '../keys/key-span.ts';
 import { addToCounter, counterAt } from '../rows/counters.ts';
 import { RecentlyUsed } from '../rows/recently-used.ts';

@@ -8,9 +8,9 @@
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { decode, encode } from '../../base/encoding/format.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
 import type { RowSpan } from '../../base/store.ts';
 import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
 import { table, withPrefix } from '../rows/tables.ts';
 import { aclEntriesMax, permission } from './acl.ts';
 import { type AclEntry, aclFormat } from './znode-commands.ts';

@@ -10,10 +10,10 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { LeaseId } from '../../base/lease-id.ts';
-import { leasesMax, leaseTtlMillisMin } from '../../base/limits.ts';
 import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
+import type { LeaseId } from '../../model/lease-id.ts';
+import { leasesMax, leaseTtlMillisMin } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import { heldBytes, type LeaseHolders } from '../auth/lease-holders.ts';
 import { type AuthView, anonymous, type Caller, type Need } from '../commands/auth-commands.ts';

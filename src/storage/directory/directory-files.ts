@@ -17,7 +17,7 @@ import * as v from 'valibot';
 import { type PeerAddresses, withAddressList } from '../../base/encoding/address-list.ts';
 import { counter, hex, line, list } from '../../base/encoding/schemas.ts';
 import type { Log } from '../../base/log.ts';
-import { type SignedBootstrap, signedBootstrap } from '../../proto/peer/bootstrap-record.ts';
+import { type SignedBootstrap, signedBootstrap } from '../../wire/bootstrap-record.ts';
 import {
   type CheckedDirectory,
   type CheckedDone,

@@ -14,9 +14,9 @@ import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import type { EtcdSummary } from '../../api/etcd/files/etcd-file.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
-import { revisionSkippedMax } from '../../base/limits.ts';
 import type { Store } from '../../base/store.ts';
 import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.ts';
+import { revisionSkippedMax } from '../../model/limits.ts';
 import type { Index, ReplacedCluster } from '../../raft/types.ts';
 import { bootstrapAlone, randomHex, sha256 } from '../../server/data-directory/bootstrap.ts';
 import {

@@ -12,7 +12,6 @@ import * as path from 'node:path';
 import { formatAddress, hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
 import { silentLog } from '../../base/log.ts';
 import { mebibyte } from '../../base/text/units.ts';
-import { defaultQuota, largestQuota } from '../../replica/health/state-quota.ts';
 import { socketsMax } from '../../server/process/open-files.ts';
 import { checkPort } from '../../server/process/port-check.ts';
 import { programVersion } from '../../server/program-version.ts';
@@ -22,6 +21,7 @@ import {
   memoryBudget,
   memoryBytesAdvised,
 } from '../../server/settings/memory-budget.ts';
+import { defaultQuota, largestQuota } from '../../serving/quota/state-quota.ts';
 import { spaceOf } from '../../storage/disk/node-disk.ts';
 import { lookUp } from '../../transport/network/names.ts';
 import { type Finding, finding } from './finding.ts';

@@ -11,7 +11,6 @@ import { WireError } from '../../base/encoding/wire-error.ts';
 import { QuorateError } from '../../base/errors.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import { clusterIdOf } from '../../cluster/bootstrap/rules/bootstrap-record.ts';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.ts';
 import type { Entry } from '../../raft/types.ts';
 import { sha256 } from '../../server/data-directory/bootstrap.ts';
 import { directoryAt, lockStopped } from '../../server/data-directory/directory-access.ts';
@@ -28,6 +27,7 @@ import { decodeSegmentHeader } from '../../storage/segments/segment-header.ts';
 import { type FoundBatch, scanSegment } from '../../storage/segments/segment-scan.ts';
 import { type ListedSnapshot, listSnapshots } from '../../storage/snapshots/snapshot-files.ts';
 import { admitAny } from '../../storage/snapshots/snapshot-reader.ts';
+import type { SignedBootstrap } from '../../wire/bootstrap-record.ts';
 
 /** One line of the output of `inspectDirectory`. Each line has a field `type`. */
 export type Row = Readonly<Record<string, unknown>>;

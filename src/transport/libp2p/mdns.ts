@@ -25,7 +25,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { addressList } from '../../base/encoding/address-list.ts';
 import { formatAddress, parseAddress, portOf } from '../../base/encoding/addresses.ts';
 import { type Log, silentLog } from '../../base/log.ts';
-import { addressesForRemote } from '../../proto/client/remote-view.ts';
+import { addressesForRemote } from '../../wire/status/remote-view.ts';
 import { canConnect, type Greeting } from '../messages/greeting.ts';
 import { fromMultiaddr, toMultiaddr } from '../network/addresses.ts';
 import { type Greetings, greetingText, parseGreeting } from '../network/greeting.ts';

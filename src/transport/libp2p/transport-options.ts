@@ -3,8 +3,8 @@
  */
 
 import type { Address } from '../../base/encoding/addresses.ts';
-import { frameBytesMax } from '../../base/limits.ts';
-import { envelopeBytesMax } from '../messages/envelope-codec.ts';
+import { frameBytesMax } from '../../model/limits.ts';
+import { envelopeBytesMax } from '../../serving/messages/envelope-codec.ts';
 import type { NetworkSecret } from '../network/network-secret.ts';
 import { type Admission, anyAccount } from '../port/admission.ts';
 import type { Certificates } from '../port/http-access.ts';

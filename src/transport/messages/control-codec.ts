@@ -6,10 +6,10 @@
 import * as v from 'valibot';
 import { line, list, validated } from '../../base/encoding/schemas.ts';
 import { oneLine } from '../../base/text/one-line.ts';
-import { errorForRemote, forRemote } from '../../proto/client/remote-view.ts';
 import { Control } from '../../proto/generated/quorate/peer/v1/peer.ts';
-import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.ts';
 import { logBase, logBaseToJson } from '../../storage/codecs/configuration-codec.ts';
+import { decodeRare, encodeRare } from '../../wire/rare-messages.ts';
+import { errorForRemote, forRemote } from '../../wire/status/remote-view.ts';
 import { type ControlMessage, controlSchema } from './peer-messages.ts';
 
 /** Largest control message, bytes. */

@@ -21,7 +21,7 @@ import {
   hexId,
   name,
   version,
-} from '../../proto/peer/rare-messages.ts';
+} from '../../wire/rare-messages.ts';
 import type { Handshake } from './handshake.ts';
 
 /** Largest handshake, bytes. The longest addresses take a third of it. */

@@ -10,10 +10,10 @@ import {
   settingsBytesMax,
   zoneBytesMax,
 } from '../../base/encoding/text-limits.ts';
-import { diskFitnesses, problems } from '../../proto/client/problems.ts';
-import { type Tags, whyNoTags } from '../../proto/client/tags.ts';
 import type { MemberRecord as WireRecord } from '../../proto/generated/quorate/peer/v1/peer.ts';
-import { addresses, hexId, name, peerId, version } from '../../proto/peer/rare-messages.ts';
+import { addresses, hexId, name, peerId, version } from '../../wire/rare-messages.ts';
+import { diskFitnesses, problems } from '../../wire/status/problems.ts';
+import { type Tags, whyNoTags } from '../../wire/status/tags.ts';
 
 /** The values of the setting `role`. A `follower` votes, but gives the leadership away at once. A
  * `replica` never votes. With `any`, a server may vote and lead. */

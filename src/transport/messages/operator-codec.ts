@@ -11,8 +11,8 @@ import {
   type OperatorRequest,
   type OperatorResponse,
   validateNames,
-} from '../../proto/client/operator-methods.ts';
-import { decode, encode, type MessageType } from '../../proto/protobuf.ts';
+} from '../../wire/operator-methods.ts';
+import { decode, encode, type MessageType } from '../../wire/protobuf.ts';
 
 /** Writes an operator's request. Its `type` is left out, because the control message around it
  * names the method. */

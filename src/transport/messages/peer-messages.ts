@@ -19,10 +19,10 @@ import {
 } from '../../base/encoding/schemas.ts';
 import { nameBytesMax } from '../../base/encoding/text-limits.ts';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.ts';
-import { leaderMethods } from '../../proto/client/operator-methods.ts';
-import { server, signedBootstrap } from '../../proto/peer/bootstrap-record.ts';
-import { hexId, name, peerId } from '../../proto/peer/rare-messages.ts';
 import type { LogBase } from '../../raft/types.ts';
+import { server, signedBootstrap } from '../../wire/bootstrap-record.ts';
+import { leaderMethods } from '../../wire/operator-methods.ts';
+import { hexId, name, peerId } from '../../wire/rare-messages.ts';
 import { clusterRelations, startupStates } from './discovery-answers.ts';
 
 /** A message on the channel `control`: about discovery, creating or joining a cluster, removals,

@@ -11,8 +11,8 @@ import { joinBytes } from '../../base/encoding/join-bytes.ts';
 import { validated } from '../../base/encoding/schemas.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
 import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
-import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.ts';
-import { copyOf, encode } from '../../proto/protobuf.ts';
+import { copyOf, encode } from '../../wire/protobuf.ts';
+import { decodeRare, encodeRare } from '../../wire/rare-messages.ts';
 import { frameCodec } from './frame-codec.ts';
 import { type MemberRecord, memberRecord, type SignedRecord } from './member-record.ts';
 

@@ -4,7 +4,7 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
-import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.ts';
+import { decodeRare, encodeRare } from '../../wire/rare-messages.ts';
 import { handshakeBytesMax } from './handshake-codec.ts';
 
 /** A message between the transports of two servers, such as a handshake or a keepalive. Its texts

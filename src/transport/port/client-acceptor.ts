@@ -15,7 +15,6 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { type Address, formatAddress } from '../../base/encoding/addresses.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
-import { batchProtocol } from '../../proto/client/client-path.ts';
 import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.ts';
 import { accountErrors } from '../network/dial-error.ts';
 import { type Greetings, greetingText, parseKnock } from '../network/greeting.ts';
@@ -24,6 +23,7 @@ import { listenError } from '../network/listen-error.ts';
 import type { NetworkSecret } from '../network/network-secret.ts';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.ts';
 import { type Admission, staysHere } from './admission.ts';
+import { batchProtocol } from './client-path.ts';
 import { FairQueue } from './fair-queue.ts';
 import { Floods } from './floods.ts';
 import {

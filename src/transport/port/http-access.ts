@@ -11,8 +11,8 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Server, TLSSocket, type TlsOptions } from 'node:tls';
-import type { ClientPath } from '../../proto/client/client-path.ts';
 import { isOnThisHost, plainHost } from '../network/socket-path.ts';
+import type { ClientPath } from './client-path.ts';
 
 /** Longest common name in a client's certificate that is taken as a user name. RFC 5280 allows 64
  * characters. */

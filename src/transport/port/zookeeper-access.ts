@@ -11,8 +11,8 @@
 
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { ClientPath, ZooKeeperPath } from '../../proto/client/client-path.ts';
 import { remoteAddressOf } from '../network/socket-path.ts';
+import type { ClientPath, ZooKeeperPath } from './client-path.ts';
 import { type Certificates, certificateOf } from './http-access.ts';
 
 /** How a server serves ZooKeeper's protocol. */

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import type { Client } from '../../../src/client/client.ts';
-import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.ts';
+import { encode, type MessageType, type Writable } from '../../../src/wire/protobuf.ts';
 import { etcdProgram } from '../../support/etcd/etcd-programs.ts';
 import { clusterDirectory } from '../peers/cluster.ts';
 import { called } from '../peers/etcd-client.ts';

@@ -16,9 +16,9 @@ import { adminPages } from '../../../src/api/zookeeper/monitoring.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { nodeClock as clock } from '../../../src/base/node-clock.ts';
 import { calls as consoleCalls } from '../../../src/console/backend/console-front.ts';
-import { decode } from '../../../src/proto/protobuf.ts';
 import { actions, type Permission, spaces } from '../../../src/state/commands/auth-commands.ts';
 import { rangeOfNames, validateAccess } from '../../../src/state/commands/permission-names.ts';
+import { decode } from '../../../src/wire/protobuf.ts';
 import {
   callBatch,
   callGrpc,

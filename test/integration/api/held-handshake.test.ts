@@ -12,8 +12,8 @@ import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
 import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { nodeClock } from '../../../src/base/node-clock.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
 import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { within } from '../../support/process/servers.ts';
 
 /** A front whose replica has not answered its first read. */

@@ -16,8 +16,8 @@ import type { Call } from '../../../src/api/grpc/methods.ts';
 import { portOf } from '../../../src/base/encoding/addresses.ts';
 import { PutRequest, RangeRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import { batchHeaders } from '../../../src/proto/grpc/batch-headers.ts';
-import { encode } from '../../../src/proto/protobuf.ts';
 import { clientProtocol } from '../../../src/transport/network/client-encryption.ts';
+import { encode } from '../../../src/wire/protobuf.ts';
 import {
   frame,
   frameFlag,

@@ -8,7 +8,7 @@ import { gzipSync } from 'node:zlib';
 import { hostOf, portOf } from '../../../src/base/encoding/addresses.ts';
 import * as etcd from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import { decode, encode } from '../../../src/proto/protobuf.ts';
+import { decode, encode } from '../../../src/wire/protobuf.ts';
 import { u32 } from '../../support/api/http2-frames.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 

@@ -13,8 +13,8 @@ import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { nodeClock } from '../../../src/base/node-clock.ts';
 import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
 import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.ts';
 
 /** Connects to such a front. @param protocol for ALPN */

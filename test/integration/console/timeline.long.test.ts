@@ -17,9 +17,9 @@ import {
 import { clusterEvents, Timeline } from '../../../src/console/backend/timeline.ts';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
 import { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.ts';
-import { encode } from '../../../src/proto/protobuf.ts';
 import { logNote } from '../../../src/replica/consensus/driver.ts';
 import { controlBytesMax } from '../../../src/transport/messages/control-codec.ts';
+import { encode } from '../../../src/wire/protobuf.ts';
 import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.ts';
 
 /** A message that begins like this is a sentence, and the timeline shows it unchanged. */

@@ -14,8 +14,8 @@ import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
 import * as electionProto from '../../../src/proto/generated/v3electionpb/election.ts';
 import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
-import type { MessageType, Writable } from '../../../src/proto/protobuf.ts';
 import type { Server } from '../../../src/server/server.ts';
+import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
 import { EtcdClient } from '../../support/etcd/etcd-client.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 

@@ -5,7 +5,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { WatchRequest, WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { Writable } from '../../../src/proto/protobuf.ts';
+import type { Writable } from '../../../src/wire/protobuf.ts';
 import type { EtcdClient, OpenCall } from '../../support/etcd/etcd-client.ts';
 
 type Request = Writable<WatchRequest>;

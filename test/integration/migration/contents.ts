@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.ts';
 import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
-import type { MessageType, Writable } from '../../../src/proto/protobuf.ts';
+import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
 import { EtcdClient } from '../../support/etcd/etcd-client.ts';
 import { RandomCalls, send } from '../../support/etcd/random-calls.ts';
 

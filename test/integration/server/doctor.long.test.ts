@@ -10,12 +10,12 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
-import { verdictOf } from '../../../src/proto/client/verdict.ts';
 import { programVersion } from '../../../src/server/program-version.ts';
 import { type Answer, checkCluster } from '../../../src/tools/doctor/cluster-checks.ts';
 import { examine } from '../../../src/tools/doctor/doctor.ts';
 import type { Finding } from '../../../src/tools/doctor/finding.ts';
 import { checkNames, judgeWrites } from '../../../src/tools/doctor/machine-checks.ts';
+import { verdictOf } from '../../../src/wire/status/verdict.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-doctor-'));

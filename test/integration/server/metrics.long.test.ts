@@ -15,7 +15,7 @@ import { Meters } from '../../../src/base/metrics/meters.ts';
 import { nodeClock } from '../../../src/base/node-clock.ts';
 import { connect } from '../../../src/client/connect.ts';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { CollectedLog } from '../../support/transport/transport-world.ts';

@@ -10,12 +10,12 @@ import {
   clusterIdOf,
   signRecord,
 } from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { Membership } from '../../../src/raft/types.ts';
 import type {
   BootstrapMember,
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../src/proto/peer/bootstrap-record.ts';
-import type { Membership } from '../../../src/raft/types.ts';
+} from '../../../src/wire/bootstrap-record.ts';
 import { simSigner } from '../env/sim-signer.ts';
 import { BootstrapChecker, sha256 } from './bootstrap-checker.ts';
 

@@ -13,9 +13,9 @@ import {
   clusterIdOf,
   type Hash,
 } from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { BootstrapRecord, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
 import type { LogBase, Membership } from '../../../src/raft/types.ts';
 import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
+import type { BootstrapRecord, SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
 import { demand } from './violation.ts';
 
 /** SHA-256, hex. */

@@ -6,9 +6,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { KeyResult, KeyValue, StreamState } from '../../../src/base/data.ts';
 import type { ReadResult } from '../../../src/client/types/calls.ts';
 import type { RangeRead, TransactionResult } from '../../../src/client/types/key-shapes.ts';
+import type { KeyResult, KeyValue, StreamState } from '../../../src/model/data.ts';
 import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
 import type { Index } from '../../../src/raft/types.ts';
 import type { KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';

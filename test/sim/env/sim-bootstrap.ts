@@ -10,8 +10,8 @@ import {
   clusterIdOf,
   signRecord,
 } from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { BootstrapMember, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
 import type { LogBase } from '../../../src/raft/types.ts';
+import type { BootstrapMember, SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
 import { sha256 } from '../checkers/bootstrap-checker.ts';
 import { simSigner } from './sim-signer.ts';
 

@@ -20,10 +20,9 @@ import { type Intent, intentOf } from '../../../src/cluster/bootstrap/rules/inte
 import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.ts';
 import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.ts';
 import { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
-import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
 import type { LogBase, Membership } from '../../../src/raft/types.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
 import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import type { MachineVersions } from '../../../src/state/versions.ts';
 import {
   type Identity,
@@ -44,6 +43,7 @@ import { installSnapshot } from '../../../src/storage/snapshots/installing.ts';
 import { decodeControl } from '../../../src/transport/messages/control-codec.ts';
 import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
 import type { Channel } from '../../../src/transport/transport.ts';
+import type { SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
 import { ApiFront } from '../../support/api/api-front.ts';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.ts';
 import { MemberEventsChecker } from '../checkers/member-events-checker.ts';

@@ -12,7 +12,7 @@ import {
   bootstrapBase,
   bootstrapMemberId,
 } from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { BootstrapRecord } from '../../../src/wire/bootstrap-record.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { BlindClass } from '../swarm.ts';

@@ -8,7 +8,7 @@
  */
 
 import type { Rng } from '../../../src/base/rng.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
 import { type MachineVersions, machineVersions } from '../../../src/state/versions.ts';
 import type { SimHost } from '../env/sim-host.ts';

@@ -4,7 +4,7 @@
  * last delivery exists, so the end of a lease needs no step of its own.
  */
 
-import type { GroupName } from '../../../src/base/data.ts';
+import type { GroupName } from '../../../src/model/data.ts';
 import type { Index } from '../../../src/raft/types.ts';
 import type { Consume } from '../../../src/state/commands/group-commands.ts';
 import type { AcknowledgeOp } from '../../../src/state/commands/key-commands.ts';

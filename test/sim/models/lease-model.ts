@@ -3,8 +3,8 @@
  * committed commands, like the model of the machine that it belongs to.
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.ts';
-import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/base/limits.ts';
+import type { LeaseId } from '../../../src/model/lease-id.ts';
+import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/model/limits.ts';
 import type { Index, Term } from '../../../src/raft/types.ts';
 import type { CommandOf } from '../../../src/state/commands/commands.ts';
 import type { LeaseCommand } from '../../../src/state/commands/lease-commands.ts';

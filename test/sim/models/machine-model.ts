@@ -4,7 +4,7 @@
  * revision. So any read can be checked by the times of its request and answer.
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { LeaseId } from '../../../src/model/lease-id.ts';
 import type { Index } from '../../../src/raft/types.ts';
 import type { ChangeAuth } from '../../../src/state/commands/auth-commands.ts';
 import type { SetPolicy } from '../../../src/state/commands/cluster-commands.ts';

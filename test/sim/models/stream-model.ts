@@ -3,7 +3,7 @@
  * evaluated each time. The model of the machine (machine-model.ts) has one for each stream.
  */
 
-import type { Retention, StreamState } from '../../../src/base/data.ts';
+import type { Retention, StreamState } from '../../../src/model/data.ts';
 import type { Index } from '../../../src/raft/types.ts';
 import type { StreamChange } from '../../../src/state/commands/commands.ts';
 import type { AppendConditions, AppendOp } from '../../../src/state/commands/key-commands.ts';

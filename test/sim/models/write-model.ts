@@ -5,7 +5,7 @@
  * is not nested: the worlds contain no others.
  */
 
-import type { KeyResult } from '../../../src/base/data.ts';
+import type { KeyResult } from '../../../src/model/data.ts';
 import type { Index } from '../../../src/raft/types.ts';
 import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/state/commands/key-commands.ts';
 import {

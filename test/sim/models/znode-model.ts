@@ -4,7 +4,7 @@
  * checked by its zxid.
  */
 
-import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { LeaseId } from '../../../src/model/lease-id.ts';
 import type { Index } from '../../../src/raft/types.ts';
 import type {
   ConnectSession,

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import { inMacroTask } from '../env/scheduler.ts';

@@ -4,11 +4,11 @@
  */
 
 import type { MemberStatus } from '../../../src/proto/client/client-messages.ts';
-import type { OperatorRequest } from '../../../src/proto/client/operator-methods.ts';
-import type { Outcome, ReplicaApi } from '../../../src/replica/api.ts';
+import type { Outcome, ReplicaApi } from '../../../src/serving/api.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command } from '../../../src/state/commands/commands.ts';
 import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import type { OperatorRequest } from '../../../src/wire/operator-methods.ts';
 import { range } from '../../support/state/key-ops.ts';
 import { watch } from '../checkers/hooks.ts';
 import { demand } from '../checkers/violation.ts';

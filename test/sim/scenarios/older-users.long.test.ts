@@ -6,7 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { type AuthChange, root } from '../../../src/state/commands/auth-commands.ts';
 import { machineVersions } from '../../../src/state/versions.ts';
 import { sample } from '../../soak.ts';

@@ -14,10 +14,10 @@
 
 import { Rng } from '../../../src/base/rng.ts';
 import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
-import type { OperatorRequest } from '../../../src/proto/client/operator-methods.ts';
 import type { Configuration } from '../../../src/raft/types.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { OperatorRequest } from '../../../src/wire/operator-methods.ts';
 import { moreThanHalf } from '../checkers/majorities.ts';
 import { demand } from '../checkers/violation.ts';
 import type { SimHost } from '../env/sim-host.ts';

@@ -9,7 +9,7 @@ import { Rng } from '../../../src/base/rng.ts';
 import { createClient } from '../../../src/client/client.ts';
 import { ClientCore } from '../../../src/client/core.ts';
 import { resolveOptions } from '../../../src/client/options.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import { range } from '../../support/state/key-ops.ts';
 import { simDialer } from '../env/sim-dialer.ts';

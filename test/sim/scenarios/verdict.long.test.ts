@@ -9,7 +9,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command } from '../../../src/state/commands/commands.ts';
 import { decodeTransfer } from '../../../src/transport/messages/transfer-codec.ts';

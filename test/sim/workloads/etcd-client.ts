@@ -7,7 +7,7 @@
 import { Rng } from '../../../src/base/rng.ts';
 import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
-import type { Writable } from '../../../src/proto/protobuf.ts';
+import type { Writable } from '../../../src/wire/protobuf.ts';
 import type { Since } from '../checkers/client-checker.ts';
 import {
   type Failure,

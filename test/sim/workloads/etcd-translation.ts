@@ -9,12 +9,11 @@ import type {
   KeyValue,
   RangeResult,
   TxnResult,
-} from '../../../src/base/data.ts';
-import { leaseIdOf64 } from '../../../src/base/lease-id.ts';
+} from '../../../src/model/data.ts';
+import { leaseIdOf64 } from '../../../src/model/lease-id.ts';
 import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
 import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
-import type { MessageType, Writable } from '../../../src/proto/protobuf.ts';
 import type {
   Compare,
   DeleteRangeOp,
@@ -23,6 +22,7 @@ import type {
   RangeOp,
   TxnOp,
 } from '../../../src/state/commands/key-commands.ts';
+import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
 import { demand } from '../checkers/violation.ts';
 import type { Rpc } from './grpc-channel.ts';
 

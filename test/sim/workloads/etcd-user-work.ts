@@ -15,8 +15,8 @@ import {
   HeaderOnly,
   type WatchResponse,
 } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { MessageType, Writable } from '../../../src/proto/protobuf.ts';
 import type { Index } from '../../../src/raft/types.ts';
+import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
 import { text } from '../../support/state/fixtures.ts';
 import type { Since } from '../checkers/client-checker.ts';
 import type { Failure } from '../checkers/etcd-checker.ts';

@@ -6,7 +6,7 @@
 
 import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
 import type { Headers } from '../../../src/proto/grpc/http2-stream.ts';
-import { decode, encode, type MessageType, type Writable } from '../../../src/proto/protobuf.ts';
+import { decode, encode, type MessageType, type Writable } from '../../../src/wire/protobuf.ts';
 import { u32 } from '../../support/api/http2-frames.ts';
 import { demand } from '../checkers/violation.ts';
 import type { Party } from '../env/connection.ts';

@@ -4,11 +4,11 @@
  * same streams, each with its own outdated knowledge, so many requests are rejected.
  */
 
-import type { StreamState } from '../../../src/base/data.ts';
 import type { QuorateError } from '../../../src/base/errors.ts';
 import type { Rng } from '../../../src/base/rng.ts';
 import type { Client } from '../../../src/client/client.ts';
 import type { AppendOptions, ReadResult, StreamChanged } from '../../../src/client/types/calls.ts';
+import type { StreamState } from '../../../src/model/data.ts';
 import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
 import type { ClientChecker } from '../checkers/client-checker.ts';
 import type { Marks } from '../marks.ts';

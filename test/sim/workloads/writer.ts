@@ -3,7 +3,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { Outcome } from '../../../src/replica/api.ts';
+import type { Outcome } from '../../../src/serving/api.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command, Reply } from '../../../src/state/commands/commands.ts';
 import type { SimHost } from '../env/sim-host.ts';

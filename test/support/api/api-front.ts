@@ -13,7 +13,7 @@ import { type QuorateOptions, quorateApi } from '../../../src/api/quorate/quorat
 import type { Clock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import type { Usage } from '../../../src/base/metrics/usage.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import type { ClientStream } from '../../../src/transport/transport.ts';
 
 /** A client with the secret. */

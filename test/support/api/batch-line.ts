@@ -9,8 +9,8 @@ import {
   responseOf,
 } from '../../../src/proto/client/api.ts';
 import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import { type Decoded, encode, type Writable } from '../../../src/proto/protobuf.ts';
 import type { ClientStream } from '../../../src/transport/transport.ts';
+import { type Decoded, encode, type Writable } from '../../../src/wire/protobuf.ts';
 import type { Message } from './grpc-client.ts';
 
 export type BatchCall = Writable<v1.BatchCall>;

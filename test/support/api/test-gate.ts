@@ -8,7 +8,7 @@ import { LocalState } from '../../../src/api/common/local-state.ts';
 import { ServerSession } from '../../../src/api/common/server-session.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { silentLog as log } from '../../../src/base/log.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 
 /** Makes a gate that sends no request by itself. It cannot check passwords. */
 export function testGate(replica: ReplicaApi, clock: Clock): () => Authorizer {

@@ -19,20 +19,17 @@ import type {
   ReplacedCluster,
   StreamRecord,
 } from '../../../src/proto/client/client-messages.ts';
-import type {
-  OperatorRequest,
-  OperatorResponse,
-} from '../../../src/proto/client/operator-methods.ts';
-import { verdictOf } from '../../../src/proto/client/verdict.ts';
 import type { Entry } from '../../../src/raft/types.ts';
-import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/replica/api.ts';
-import { LeaseManager } from '../../../src/replica/leases/lease-manager.ts';
-import { RecordReader } from '../../../src/replica/reads/record-reader.ts';
-import { StreamChanges } from '../../../src/replica/reads/stream-changes.ts';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/serving/api.ts';
+import { LeaseManager } from '../../../src/serving/leases/lease-manager.ts';
+import { RecordReader } from '../../../src/serving/reads/record-reader.ts';
+import { StreamChanges } from '../../../src/serving/reads/stream-changes.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command, Reply } from '../../../src/state/commands/commands.ts';
 import { Machine } from '../../../src/state/machine.ts';
 import type { ClientDialer, ClientStream } from '../../../src/transport/transport.ts';
+import type { OperatorRequest, OperatorResponse } from '../../../src/wire/operator-methods.ts';
+import { verdictOf } from '../../../src/wire/status/verdict.ts';
 import { entry } from '../../unit/raft/lone-core.ts';
 import { ApiFront } from '../api/api-front.ts';
 import { testGate } from '../api/test-gate.ts';

@@ -3,7 +3,6 @@
  */
 
 import { Operations, rangeOf } from '../../../src/api/quorate/methods/operations.ts';
-import type { KeyRange } from '../../../src/base/data.ts';
 import { takes } from '../../../src/client/arguments.ts';
 import type {
   KeyAction,
@@ -13,10 +12,11 @@ import type {
   Transaction,
   ValueCondition,
 } from '../../../src/client/types/key-shapes.ts';
+import type { KeyRange } from '../../../src/model/data.ts';
 import { responseOf } from '../../../src/proto/client/api.ts';
 import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.ts';
 import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import { encode, type MessageType, type Writable } from '../../../src/wire/protobuf.ts';
 
 const operations = new Operations(Number.POSITIVE_INFINITY);
 

@@ -6,7 +6,7 @@
 import type { Clock } from '../../../src/base/clock.ts';
 import type { ErrorInfo } from '../../../src/base/errors.ts';
 import type { Entry, LogBase } from '../../../src/raft/types.ts';
-import { KeyWatches } from '../../../src/replica/watches/key-watches.ts';
+import { KeyWatches } from '../../../src/serving/watches/key-watches.ts';
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
 import { Machine } from '../../../src/state/machine.ts';
 

@@ -4,9 +4,7 @@
 
 import * as fc from 'fast-check';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../../src/base/errors.ts';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
-import { leaderMethods } from '../../../src/proto/client/operator-methods.ts';
-import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.ts';
+import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
 import type { Message } from '../../../src/raft/messages.ts';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../../src/raft/types.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
@@ -19,6 +17,8 @@ import {
 import type { ForwardMessage } from '../../../src/transport/messages/forward-codec.ts';
 import type { Handshake } from '../../../src/transport/messages/handshake.ts';
 import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
+import type { SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
+import { leaderMethods } from '../../../src/wire/operator-methods.ts';
 import { authCommand, authReply } from './auth-arbitraries.ts';
 import {
   addresses,

@@ -3,7 +3,7 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
 import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.ts';
 import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
 import { counter, line, positive, withAdded } from './basic-arbitraries.ts';

@@ -10,7 +10,7 @@ import type {
   RangeResult,
   SortTarget,
   TxnResult,
-} from '../../../src/base/data.ts';
+} from '../../../src/model/data.ts';
 import type {
   AddOp,
   AppendConditions,

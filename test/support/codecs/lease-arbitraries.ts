@@ -3,7 +3,7 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
 import type { LeaseCommand, LeaseReply } from '../../../src/state/commands/lease-commands.ts';
 import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
 import { counter, leaseId, positive } from './basic-arbitraries.ts';

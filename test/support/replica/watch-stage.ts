@@ -4,16 +4,16 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { KeyValue } from '../../../src/base/data.ts';
 import type { ErrorInfo } from '../../../src/base/errors.ts';
+import type { KeyValue } from '../../../src/model/data.ts';
 import {
   type WatchRequest,
   type WatchRow,
   watchedBytes,
 } from '../../../src/proto/client/client-messages.ts';
-import type { ClientWatches, WatchListener } from '../../../src/replica/api.ts';
-import { ReadHolds } from '../../../src/replica/reads/read-holds.ts';
-import { KeyWatches } from '../../../src/replica/watches/key-watches.ts';
+import type { ClientWatches, WatchListener } from '../../../src/serving/api.ts';
+import { ReadHolds } from '../../../src/serving/reads/read-holds.ts';
+import { KeyWatches } from '../../../src/serving/watches/key-watches.ts';
 import type { WriteOp } from '../../../src/state/commands/key-commands.ts';
 import { liveOf } from '../../../src/state/keys/key-index.ts';
 import type { Machine } from '../../../src/state/machine.ts';

@@ -3,7 +3,7 @@
  */
 
 import { PackedRows } from '../../../src/base/encoding/packed-rows.ts';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
 import type { Configuration, LogBase, MemberId } from '../../../src/raft/types.ts';
 import type { Command, Reply } from '../../../src/state/commands/commands.ts';
 import { Machine } from '../../../src/state/machine.ts';

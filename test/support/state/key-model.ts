@@ -4,8 +4,8 @@
  * code with the store, only the types of its words.
  */
 
-import type { KeyRange, KeyResult, KeyValue } from '../../../src/base/data.ts';
-import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { KeyRange, KeyResult, KeyValue } from '../../../src/model/data.ts';
+import type { LeaseId } from '../../../src/model/lease-id.ts';
 import type { Compare, KeyOp, PutOp, RangeOp } from '../../../src/state/commands/key-commands.ts';
 
 /** A key as it stands. */

@@ -2,7 +2,7 @@
  * Operations on keys as the tests write them: short, with keys and values as text.
  */
 
-import type { KeyRange, KeyValue } from '../../../src/base/data.ts';
+import type { KeyRange, KeyValue } from '../../../src/model/data.ts';
 import type {
   Compare,
   DeleteRangeOp,

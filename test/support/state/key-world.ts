@@ -3,9 +3,9 @@
  * among them. The same seed gives the same operations.
  */
 
-import type { KeyRange, SortTarget } from '../../../src/base/data.ts';
 import type { Rng } from '../../../src/base/rng.ts';
 import { textBytes } from '../../../src/base/text/byte-text.ts';
+import type { KeyRange, SortTarget } from '../../../src/model/data.ts';
 import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
 import { text } from './fixtures.ts';
 

@@ -11,7 +11,7 @@ import type { ZooKeeperSettings } from '../../../src/api/zookeeper/zookeeper-por
 import type { ErrorInfo } from '../../../src/base/errors.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { Meters } from '../../../src/base/metrics/meters.ts';
-import type { ReplicaApi } from '../../../src/replica/api.ts';
+import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command, Reply } from '../../../src/state/commands/commands.ts';
 import { Machine } from '../../../src/state/machine.ts';

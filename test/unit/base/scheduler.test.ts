@@ -7,8 +7,8 @@ import * as assert from 'uvu/assert';
 import type { Clock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { Lane, type Priority, turnMillis } from '../../../src/base/scheduler.ts';
+import { ClusterClock } from '../../../src/cluster/gossip/cluster-clock.ts';
 import { guardedClock } from '../../../src/replica/checkpoints/guarded-store.ts';
-import { ClusterClock } from '../../../src/replica/leases/cluster-clock.ts';
 
 const stepMillis = 0.125;
 

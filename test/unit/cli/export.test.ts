@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { recordBytesMaxDefault } from '../../../src/base/limits.ts';
+import { recordBytesMaxDefault } from '../../../src/model/limits.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 
 const directory = fs.mkdtempSync(join(tmpdir(), 'quorate-export-'));

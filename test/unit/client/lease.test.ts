@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../src/base/errors.ts';
-import type { LeaseId } from '../../../src/base/lease-id.ts';
+import type { LeaseId } from '../../../src/model/lease-id.ts';
 import { errorOf } from '../../support/caught-errors.ts';
 import type { MemoryCluster } from '../../support/client/memory-cluster.ts';
 import { error, three, world } from '../../support/client/world.ts';

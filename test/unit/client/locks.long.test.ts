@@ -6,11 +6,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../../src/base/errors.ts';
-import type { LeaseId } from '../../../src/base/lease-id.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import type { Leadership, Lock } from '../../../src/client/calls/lock-calls.ts';
 import type { Client } from '../../../src/client/client.ts';
 import type { ConnectOptions } from '../../../src/client/options.ts';
+import type { LeaseId } from '../../../src/model/lease-id.ts';
 import { errorOf } from '../../support/caught-errors.ts';
 import type { Fate, MemoryCluster } from '../../support/client/memory-cluster.ts';
 import { error, three, world } from '../../support/client/world.ts';

@@ -11,8 +11,8 @@ import { clusterLoad } from '../../../src/console/backend/cluster-load.ts';
 import { oldBecause } from '../../../src/console/backend/console-methods.ts';
 import { EventStreams, type Reader } from '../../../src/console/backend/event-streams.ts';
 import { LoadHistory } from '../../../src/console/backend/load-history.ts';
-import { findingOf } from '../../../src/proto/client/verdict.ts';
 import type { Update } from '../../../src/proto/generated/quorate/console/v1/console.ts';
+import { findingOf } from '../../../src/wire/status/verdict.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 test('an action ends the pause of a slow query, also while that query runs', async () => {

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { leaseTtlMillisMax } from '../../../src/base/limits.ts';
+import { leaseTtlMillisMax } from '../../../src/model/limits.ts';
 import { MachineImporting } from '../../../src/state/importing.ts';
 import type { Machine } from '../../../src/state/machine.ts';
 import { MachineRestoring } from '../../../src/state/restoring.ts';

@@ -4,8 +4,9 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { KeyResult } from '../../../src/base/data.ts';
 import type { ErrorInfo } from '../../../src/base/errors.ts';
+import { StateDigest } from '../../../src/machine/state-digest.ts';
+import type { KeyResult } from '../../../src/model/data.ts';
 import {
   type KeyOp,
   type TxnOp,
@@ -16,7 +17,6 @@ import { liveOf } from '../../../src/state/keys/key-index.ts';
 import { KeyTransactions, type TransactionParts } from '../../../src/state/keys/key-transaction.ts';
 import { type KeySizes, KeyValues } from '../../../src/state/keys/key-values.ts';
 import { Rows } from '../../../src/state/rows/rows.ts';
-import { StateDigest } from '../../../src/state/snapshots/state-digest.ts';
 import type { RowsOf } from '../../../src/state/snapshots/state-rows.ts';
 import { MemoryStore } from '../../sim/env/memory-store.ts';
 import {

@@ -5,9 +5,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AssertionError } from '../../../src/base/assert.ts';
-import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/base/limits.ts';
 import { Rng } from '../../../src/base/rng.ts';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/model/limits.ts';
+import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command } from '../../../src/state/commands/commands.ts';
 import { Machine } from '../../../src/state/machine.ts';

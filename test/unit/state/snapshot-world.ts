@@ -4,7 +4,7 @@
  */
 
 import type { Rng } from '../../../src/base/rng.ts';
-import type { SessionTag } from '../../../src/base/sessions/session-tag.ts';
+import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
 import type { Configuration } from '../../../src/raft/types.ts';
 import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.ts';
 import type { DeleteRangeOp, WriteOp } from '../../../src/state/commands/key-commands.ts';

@@ -12,7 +12,7 @@
  */
 
 import { WireError } from '../../../base/encoding/wire-error.ts';
-import { revisionSkippedMax } from '../../../base/limits.ts';
+import { revisionSkippedMax } from '../../../model/limits.ts';
 import type { Machine } from '../../../state/machine.ts';
 import { fixedPaths } from '../../../state/zookeeper/znode-path.ts';
 

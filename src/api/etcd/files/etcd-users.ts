@@ -11,9 +11,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { invalidInput, type QuorateError } from '../../../base/errors.ts';
-import { tokenKeyBytes } from '../../../base/limits.ts';
+import { tokenKeyBytes } from '../../../model/limits.ts';
 import { StoredRole, StoredUser } from '../../../proto/generated/etcdstoragepb/storage.ts';
-import { decode, encode } from '../../../proto/protobuf.ts';
 import {
   type AuthState,
   authNameBytesMax,
@@ -23,6 +22,7 @@ import {
   permissionKeyBytesMax,
 } from '../../../state/commands/auth-commands.ts';
 import type { RowsOf } from '../../../state/snapshots/state-rows.ts';
+import { decode, encode } from '../../../wire/protobuf.ts';
 import { etcdPermission, storedPermission } from '../permissions.ts';
 import type { BoltEntry } from './bolt-format.ts';
 import type { BoltReader } from './bolt-reader.ts';

@@ -12,9 +12,8 @@
 import { assert } from '../../../base/assert.ts';
 import { Queue } from '../../../base/collections/queue.ts';
 import { type ErrorInfo, queuedTooLong } from '../../../base/errors.ts';
-import { loginBytesMax, readMillisMax } from '../../../base/limits.ts';
+import { loginBytesMax, readMillisMax } from '../../../model/limits.ts';
 import { withPriority } from '../../../proto/client/priority.ts';
-import { addressesForRemote, errorForRemote } from '../../../proto/client/remote-view.ts';
 import * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import {
   type Decoded,
@@ -23,7 +22,8 @@ import {
   encode,
   type MessageType,
   type Writable,
-} from '../../../proto/protobuf.ts';
+} from '../../../wire/protobuf.ts';
+import { addressesForRemote, errorForRemote } from '../../../wire/status/remote-view.ts';
 import type { ClientLimit } from '../../admission/client-limit.ts';
 import { type Account, smallMessageBytes } from '../../admission/client-memory.ts';
 import { Principal, type Resume } from '../../auth/authorizer.ts';

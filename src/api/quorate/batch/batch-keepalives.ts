@@ -6,7 +6,7 @@
  * server would spend its time on keepalives for the thousands of clients in its queue.
  */
 
-import { progressBytes } from '../../../base/limits.ts';
+import { progressBytes } from '../../../model/limits.ts';
 import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.ts';
 
 /** What the client of a Batch stream waits for: the result of a request, only the events of its

@@ -6,7 +6,7 @@
 import type { Meters, RequestMeter } from '../../../base/metrics/meters.ts';
 import { forOperators, withoutLeader } from '../../../proto/client/priority.ts';
 import { QuorateDefinition } from '../../../proto/generated/quorate/v1/quorate.ts';
-import { decodeRequest, type MessageType } from '../../../proto/protobuf.ts';
+import { decodeRequest, type MessageType } from '../../../wire/protobuf.ts';
 import type { CheckedMethod, Guard } from '../../auth/checked-call.ts';
 import { checkedMethod, type Handler, type StreamHandler } from '../../auth/guarded-calls.ts';
 import type { Call, MethodDefinition } from '../../grpc/methods.ts';

@@ -4,7 +4,7 @@
  */
 
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Writable } from '../../../proto/protobuf.ts';
+import type { Writable } from '../../../wire/protobuf.ts';
 
 /** The estimated size of a result without its response, bytes. */
 const resultBytes = 64;

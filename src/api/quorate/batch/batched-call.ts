@@ -8,7 +8,7 @@
 import type { ErrorInfo } from '../../../base/errors.ts';
 import type { RequestMeter } from '../../../base/metrics/meters.ts';
 import { type GrpcError, GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
-import { type MessageType, ProtobufError } from '../../../proto/protobuf.ts';
+import { type MessageType, ProtobufError } from '../../../wire/protobuf.ts';
 import { type Account, smallMessageBytes } from '../../admission/client-memory.ts';
 import type { Principal } from '../../auth/authorizer.ts';
 import { CheckedCall, type CheckedMethod, causeOf } from '../../auth/checked-call.ts';

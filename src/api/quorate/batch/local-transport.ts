@@ -6,8 +6,8 @@
 import { Queue } from '../../../base/collections/queue.ts';
 import { QuorateDefinition } from '../../../proto/generated/quorate/v1/quorate.ts';
 import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
-import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.ts';
 import type { ClientStream } from '../../../transport/transport.ts';
+import { decodeRequest, encode, ProtobufError } from '../../../wire/protobuf.ts';
 import type { Account } from '../../admission/client-memory.ts';
 import type { Api } from '../../common/api.ts';
 import type {

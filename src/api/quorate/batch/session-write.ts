@@ -10,10 +10,10 @@
 import type { ErrorInfo } from '../../../base/errors.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import type { GrpcError } from '../../../proto/grpc/grpc-status.ts';
-import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.ts';
-import type { CommandOutcome } from '../../../replica/api.ts';
+import type { CommandOutcome } from '../../../serving/api.ts';
 import { noKeys, type UntaggedCommand, withTag } from '../../../state/commands/built-commands.ts';
 import type { Reply } from '../../../state/commands/commands.ts';
+import { decodeRequest, encode, ProtobufError } from '../../../wire/protobuf.ts';
 import type { Resume } from '../../auth/authorizer.ts';
 import { causeOf } from '../../auth/checked-call.ts';
 import {

@@ -7,12 +7,12 @@
 
 import type { BaseDeps } from '../../../base/base-deps.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { frameBytesMax, keyBytesMax } from '../../../base/limits.ts';
 import type { Log } from '../../../base/log.ts';
 import { type ByteText, byteText, textBytes } from '../../../base/text/byte-text.ts';
+import { frameBytesMax, keyBytesMax } from '../../../model/limits.ts';
 import { type GrpcError, GrpcFailure, statusCode } from '../../../proto/grpc/grpc-status.ts';
-import type { Writable } from '../../../proto/protobuf.ts';
-import type { ReplicaApi, StateView } from '../../../replica/api.ts';
+import type { ReplicaApi, StateView } from '../../../serving/api.ts';
+import type { Writable } from '../../../wire/protobuf.ts';
 import type { Authorizer } from '../../auth/authorizer.ts';
 import type { Rule } from '../../auth/checked-call.ts';
 import { type Handler, principalOf } from '../../auth/guarded-calls.ts';

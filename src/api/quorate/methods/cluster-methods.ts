@@ -3,15 +3,15 @@
  */
 
 import { joinBytes } from '../../../base/encoding/join-bytes.ts';
+import type { LogRead } from '../../../serving/api.ts';
+import { action, toChangeMembers, toWrite } from '../../../state/commands/auth-commands.ts';
+import { noKeys } from '../../../state/commands/built-commands.ts';
+import { encodeEntry } from '../../../storage/codecs/entry-codec.ts';
 import type {
   OperatorMethod,
   OperatorRequest,
   OperatorResponse,
-} from '../../../proto/client/operator-methods.ts';
-import type { LogRead } from '../../../replica/api.ts';
-import { action, toChangeMembers, toWrite } from '../../../state/commands/auth-commands.ts';
-import { noKeys } from '../../../state/commands/built-commands.ts';
-import { encodeEntry } from '../../../storage/codecs/entry-codec.ts';
+} from '../../../wire/operator-methods.ts';
 import { denialOf, principalOf } from '../../auth/guarded-calls.ts';
 import { visibleMembers, withPermissions } from '../../auth/program-access.ts';
 import { type Backend, statusFor } from '../../common/api.ts';

@@ -10,14 +10,14 @@
 import { type ErrorInfo, readNotWanted } from '../../../base/errors.ts';
 import type { Permit, Semaphore } from '../../../base/semaphore.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
 import type {
   Outcome,
   PrefixCursor,
   PrefixRead,
   RecordsRead,
   ReplicaApi,
-} from '../../../replica/api.ts';
+} from '../../../serving/api.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
 import { Reservation } from '../../admission/client-memory.ts';
 import { type Call, isFull } from '../../grpc/methods.ts';
 import { spareBytes } from '../batch/batch-memory.ts';

@@ -4,10 +4,10 @@
  */
 
 import type { Timer } from '../../../base/clock.ts';
-import type { GroupState } from '../../../base/data.ts';
-import { leaseIdOf64 } from '../../../base/lease-id.ts';
-import { recordKeyBytesMax } from '../../../base/limits.ts';
 import { type Permit, Semaphore } from '../../../base/semaphore.ts';
+import type { GroupState } from '../../../model/data.ts';
+import { leaseIdOf64 } from '../../../model/lease-id.ts';
+import { recordKeyBytesMax } from '../../../model/limits.ts';
 import type { StreamRecord } from '../../../proto/client/client-messages.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import { toUseLease } from '../../../state/commands/auth-commands.ts';

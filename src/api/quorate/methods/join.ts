@@ -6,19 +6,19 @@
  * Its user is the one that its connection has proved, whatever it says.
  */
 
-import { inSet, prefixOfSet } from '../../../base/entity-names.ts';
 import type { ErrorInfo } from '../../../base/errors.ts';
-import { messageBytesMax, topicBytesMax } from '../../../base/limits.ts';
 import { isOneLine } from '../../../base/text/one-line.ts';
 import type { TurnBatcher } from '../../../base/turn-batcher.ts';
+import { inSet, prefixOfSet } from '../../../model/entity-names.ts';
+import { messageBytesMax, topicBytesMax } from '../../../model/limits.ts';
 import { itemBytes, joinBatcher } from '../../../proto/client/join-batcher.ts';
-import { addressesForRemote } from '../../../proto/client/remote-view.ts';
-import { type Tags, whyNoTags } from '../../../proto/client/tags.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
-import type { AttachedProgram, ProgramEvent } from '../../../replica/programs.ts';
+import type { AttachedProgram, ProgramEvent } from '../../../serving/programs.ts';
 import { named, toRead, toWrite } from '../../../state/commands/auth-commands.ts';
 import { labelPattern, programName } from '../../../transport/network/program-name.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
+import { addressesForRemote } from '../../../wire/status/remote-view.ts';
+import { type Tags, whyNoTags } from '../../../wire/status/tags.ts';
 import { Reservation } from '../../admission/client-memory.ts';
 import type { Principal } from '../../auth/authorizer.ts';
 import { principalFor } from '../../auth/guarded-calls.ts';

@@ -2,12 +2,12 @@
  * The methods that read and write keys.
  */
 
-import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../../base/data.ts';
+import { compareBytes } from '../../../base/byte-order.ts';
 import { QuorateError } from '../../../base/errors.ts';
-import { keyAnswerBytesMax, keysAnsweredMax } from '../../../base/limits.ts';
+import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../../model/data.ts';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../../model/limits.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import { type Decoded, type Writable, withEncoded } from '../../../proto/protobuf.ts';
-import type { KeysRead } from '../../../replica/api.ts';
+import type { KeysRead } from '../../../serving/api.ts';
 import { toRead } from '../../../state/commands/auth-commands.ts';
 import {
   conditional,
@@ -17,7 +17,6 @@ import {
   needOf,
   resultOf,
 } from '../../../state/commands/built-commands.ts';
-import { compareBytes } from '../../../state/commands/byte-order.ts';
 import type { Reply } from '../../../state/commands/commands.ts';
 import {
   encodedAs,
@@ -26,6 +25,7 @@ import {
   type RangeOp,
   sequentialKey,
 } from '../../../state/commands/key-commands.ts';
+import { type Decoded, type Writable, withEncoded } from '../../../wire/protobuf.ts';
 import { type Backend, replyOf } from '../../common/api.ts';
 import { whileOpen } from '../../grpc/methods.ts';
 import {

@@ -11,7 +11,7 @@ import { waitAtMost } from '../../../base/node-clock.ts';
 import { type ByteText, textBytes, utf8Text } from '../../../base/text/byte-text.ts';
 import { decodeUtf8 } from '../../../base/text/utf8.ts';
 import type { TopResponse_LargePrefix } from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Outcome, ReplicaApi, StreamsListed } from '../../../replica/api.ts';
+import type { Outcome, ReplicaApi, StreamsListed } from '../../../serving/api.ts';
 import { totalsOf } from '../../../state/zookeeper/znode.ts';
 import { heaviest, isDirectory, prefixesOf } from './prefixes.ts';
 import { Slices } from './slices.ts';

@@ -2,10 +2,10 @@
  * The methods about leases.
  */
 
-import { type LeaseId, leaseIdOf64, leaseNotFound } from '../../../base/lease-id.ts';
-import { leasesPerCommandMax, leaseTtlMillisDefault } from '../../../base/limits.ts';
+import { type LeaseId, leaseIdOf64, leaseNotFound } from '../../../model/lease-id.ts';
+import { leasesPerCommandMax, leaseTtlMillisDefault } from '../../../model/limits.ts';
 import type { LeaseStatus } from '../../../proto/client/client-messages.ts';
-import type { LeasesListed } from '../../../replica/api.ts';
+import type { LeasesListed } from '../../../serving/api.ts';
 import { toUseLease } from '../../../state/commands/auth-commands.ts';
 import type { Reply } from '../../../state/commands/commands.ts';
 import { denialOf, principalOf } from '../../auth/guarded-calls.ts';

@@ -9,15 +9,14 @@
  */
 
 import type { Timer } from '../../../base/clock.ts';
-import type { KeyRange, KeyResult, KeyValue } from '../../../base/data.ts';
 import type { ErrorInfo } from '../../../base/errors.ts';
-import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.ts';
-import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../../base/limits.ts';
 import { byteText } from '../../../base/text/byte-text.ts';
 import { isOneLine } from '../../../base/text/one-line.ts';
 import { utf8Bytes, utf8Length } from '../../../base/text/utf8.ts';
+import type { KeyRange, KeyResult, KeyValue } from '../../../model/data.ts';
+import { type LeaseId, leaseIdOf64 } from '../../../model/lease-id.ts';
+import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../../model/limits.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
 import { type Need, toRead, toWrite } from '../../../state/commands/auth-commands.ts';
 import {
   fenced,
@@ -33,6 +32,7 @@ import {
   sequentialKey,
   type TxnOp,
 } from '../../../state/commands/key-commands.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
 import { checkWhileWaiting, sessionOf } from '../../auth/guarded-calls.ts';
 import { type Backend, replyOf } from '../../common/api.ts';
 import {

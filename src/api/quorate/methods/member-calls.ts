@@ -9,6 +9,7 @@
 import { WireError } from '../../../base/encoding/wire-error.ts';
 import type { ApiMethod } from '../../../proto/client/api.ts';
 import type { MissingServer } from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { Outcome, ReplicaApi } from '../../../serving/api.ts';
 import {
   type Decoded,
   decodeCopying,
@@ -16,8 +17,7 @@ import {
   type MessageType,
   ProtobufError,
   type Writable,
-} from '../../../proto/protobuf.ts';
-import type { Outcome, ReplicaApi } from '../../../replica/api.ts';
+} from '../../../wire/protobuf.ts';
 
 /** The responses of all members to one call, and the members that have not answered. */
 export interface MemberAnswers<Response> {

@@ -4,10 +4,9 @@
  */
 
 import { unreachable } from '../../../base/assert.ts';
-import type { KeyRange, KeyResult, KeyValue, TxnResult } from '../../../base/data.ts';
-import { leaseIdOf64 } from '../../../base/lease-id.ts';
+import type { KeyRange, KeyResult, KeyValue, TxnResult } from '../../../model/data.ts';
+import { leaseIdOf64 } from '../../../model/lease-id.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded, Writable } from '../../../proto/protobuf.ts';
 import { prefixEnd } from '../../../state/commands/built-commands.ts';
 import type {
   AddOp,
@@ -19,6 +18,7 @@ import type {
   RangeOp,
   TxnOp,
 } from '../../../state/commands/key-commands.ts';
+import type { Decoded, Writable } from '../../../wire/protobuf.ts';
 import { badRequest, claimOf, failure, oneOf } from '../calls.ts';
 
 /** The name of the stream for requests that name no stream. */

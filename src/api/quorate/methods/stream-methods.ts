@@ -3,17 +3,17 @@
  */
 
 import { Queue } from '../../../base/collections/queue.ts';
-import type { SameStream, StreamState } from '../../../base/data.ts';
-import { batchRecordsMax, recordKeyBytesMax, streamsListedMax } from '../../../base/limits.ts';
 import { Semaphore } from '../../../base/semaphore.ts';
+import type { SameStream, StreamState } from '../../../model/data.ts';
+import { batchRecordsMax, recordKeyBytesMax, streamsListedMax } from '../../../model/limits.ts';
 import type { ReadRange } from '../../../proto/client/client-messages.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import { catchFailure } from '../../../proto/grpc/grpc-status.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
-import type { RecordsRead, StreamsListed } from '../../../replica/api.ts';
+import type { RecordsRead, StreamsListed } from '../../../serving/api.ts';
 import { type Need, named, toRead } from '../../../state/commands/auth-commands.ts';
 import { needOf, prefixed, type UntaggedCommand } from '../../../state/commands/built-commands.ts';
 import type { Reply, StreamChange } from '../../../state/commands/commands.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
 import { denialOf, sessionOf } from '../../auth/guarded-calls.ts';
 import { type Backend, replyOf } from '../../common/api.ts';
 import { type Call, type MessageReceiver, whileOpen } from '../../grpc/methods.ts';

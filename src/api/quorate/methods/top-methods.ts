@@ -10,11 +10,11 @@
 import type { Timer } from '../../../base/clock.ts';
 import { addressBytesMax } from '../../../base/encoding/address-list.ts';
 import { nameBytesMax } from '../../../base/encoding/text-limits.ts';
-import { topRowsDefault, topRowsMax } from '../../../base/limits.ts';
 import { Activity, periodMillis } from '../../../base/metrics/activity.ts';
 import { byteText, textBytes } from '../../../base/text/byte-text.ts';
+import { topRowsDefault, topRowsMax } from '../../../model/limits.ts';
 import * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
 import { principalOf } from '../../auth/guarded-calls.ts';
 import type { Backend } from '../../common/api.ts';
 import { badRequest, failure, type Methods, oneOf, shortText } from '../calls.ts';

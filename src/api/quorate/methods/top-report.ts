@@ -5,17 +5,17 @@
  * Invariant: the report fits into a message between servers, whatever the clients do.
  */
 
-import { topicBytesMax, topRowsMax } from '../../../base/limits.ts';
 import type { Activity, ClientMeter, Counts, KeptRequest } from '../../../base/metrics/activity.ts';
 import { byteText, textBytes } from '../../../base/text/byte-text.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
+import { topicBytesMax, topRowsMax } from '../../../model/limits.ts';
 import type {
   TopResponse_BusyPrefix as BusyPrefix,
   TopResponse_Client as Client,
   TopResponse_SlowProgram as SlowProgram,
   TopResponse,
 } from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { ProgramWorkload } from '../../../replica/programs.ts';
+import type { ProgramWorkload } from '../../../serving/programs.ts';
 import { heaviest, prefixesOf } from './prefixes.ts';
 
 /** The longest user name in a report, characters. Longer names are cut. */

@@ -2,10 +2,9 @@
  * The methods about users and roles. Invariant: no password enters the log, only its hash.
  */
 
-import { loginBytesMax, passwordBytesMax } from '../../../base/limits.ts';
 import { utf8Length } from '../../../base/text/utf8.ts';
+import { loginBytesMax, passwordBytesMax } from '../../../model/limits.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
 import {
   type AuthChange,
   accesses,
@@ -16,6 +15,7 @@ import {
   spaces,
 } from '../../../state/commands/auth-commands.ts';
 import { validateAccess } from '../../../state/commands/permission-names.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
 import { wrongPassword } from '../../auth/authorizer.ts';
 import type { LoginResult } from '../../auth/logins.ts';
 import type { Backend } from '../../common/api.ts';

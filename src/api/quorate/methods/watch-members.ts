@@ -6,7 +6,7 @@
  */
 
 import type { MemberChanges } from '../../../proto/client/member-events.ts';
-import { forRemote } from '../../../proto/client/remote-view.ts';
+import { forRemote } from '../../../wire/status/remote-view.ts';
 import type { Principal } from '../../auth/authorizer.ts';
 import { principalOf } from '../../auth/guarded-calls.ts';
 import { visibleMembers, withPermissions } from '../../auth/program-access.ts';

@@ -9,10 +9,10 @@ import type { Timer } from '../../../base/clock.ts';
 import type { ErrorInfo } from '../../../base/errors.ts';
 import type { WatchRow } from '../../../proto/client/client-messages.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
-import type { ClientWatches, KeysRead, WatchListener } from '../../../replica/api.ts';
+import type { ClientWatches, KeysRead, WatchListener } from '../../../serving/api.ts';
 import { toRead } from '../../../state/commands/auth-commands.ts';
 import { noKeys } from '../../../state/commands/built-commands.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
 import type { Backend } from '../../common/api.ts';
 import { type Call, isFull } from '../../grpc/methods.ts';
 import {

@@ -5,16 +5,16 @@
  * finds only the names that such a caller could list.
  */
 
-import type { LeaseId } from '../../../base/lease-id.ts';
 import { type ByteText, textBytes, utf8Text } from '../../../base/text/byte-text.ts';
 import { decodeUtf8 } from '../../../base/text/utf8.ts';
+import type { LeaseId } from '../../../model/lease-id.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { Decoded } from '../../../proto/protobuf.ts';
 import type { Reply } from '../../../state/commands/commands.ts';
 import { allows, permission } from '../../../state/zookeeper/acl.ts';
 import { childrenSpan, deeperSpan, stemOf, type Znode } from '../../../state/zookeeper/znode.ts';
 import type { ZnodeEdit } from '../../../state/zookeeper/znode-commands.ts';
 import { isValidPath, parentOf } from '../../../state/zookeeper/znode-path.ts';
+import type { Decoded } from '../../../wire/protobuf.ts';
 import { sessionOf } from '../../auth/guarded-calls.ts';
 import { expect, failure, type Methods, orFail, replyWith } from '../calls.ts';
 import { type BrowsingDeps, browsing, nameOf, rowsMax, View } from './browsing.ts';

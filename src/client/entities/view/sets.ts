@@ -3,7 +3,7 @@
  * one page of keys for each set, and counts the rest.
  */
 
-import { entitiesPrefix } from '../../../base/entity-names.ts';
+import { entitiesPrefix } from '../../../model/entity-names.ts';
 import { shardsPrefix } from '../../../proto/client/shard-keys.ts';
 import type { EntitySetSummary } from '../../types/entity-view-shapes.ts';
 import { namesOf } from '../names.ts';

@@ -7,7 +7,7 @@
  * choice only ensures that servers that can agree do agree.
  */
 
-import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.ts';
+import type { BootstrapMember } from '../../../wire/bootstrap-record.ts';
 import { byPeerId } from './bootstrap-record.ts';
 
 /** A server without a cluster, and the servers that it sees. */

@@ -7,8 +7,8 @@
  */
 
 import type { PeerAddresses } from '../../../base/encoding/address-list.ts';
-import type { BootstrapMember, SignedBootstrap } from '../../../proto/peer/bootstrap-record.ts';
 import type { LogBase } from '../../../raft/types.ts';
+import type { BootstrapMember, SignedBootstrap } from '../../../wire/bootstrap-record.ts';
 
 /** The options of a bootstrap, and what is on this server's disk. */
 export interface BootstrapOptions {

@@ -9,13 +9,13 @@
 
 import type { Signer } from '../../../base/signer.ts';
 import { utf8Bytes } from '../../../base/text/utf8.ts';
+import type { LogBase, MemberInfo } from '../../../raft/types.ts';
 import type {
   BootstrapMember,
   BootstrapRecord,
   BootstrapSignature,
   SignedBootstrap,
-} from '../../../proto/peer/bootstrap-record.ts';
-import type { LogBase, MemberInfo } from '../../../raft/types.ts';
+} from '../../../wire/bootstrap-record.ts';
 
 /** Returns the SHA-256 of bytes, in hex. Passed in, because pure code may not import Node's
  * crypto. */

@@ -5,7 +5,7 @@
  * Invariant: each line continues the words "it waits for".
  */
 
-import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.ts';
+import type { BootstrapMember } from '../../../wire/bootstrap-record.ts';
 import { namesTwice } from './bootstrap-candidates.ts';
 import type { HeldRecord, SeenServer, Sighting } from './bootstrap-io.ts';
 

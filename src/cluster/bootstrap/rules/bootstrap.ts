@@ -24,7 +24,7 @@ import type {
   BootstrapMember,
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../proto/peer/bootstrap-record.ts';
+} from '../../../wire/bootstrap-record.ts';
 import { type Candidate, chosenBootstrapMembers, keyOf } from './bootstrap-candidates.ts';
 import type {
   BootstrapInput,

@@ -4,7 +4,7 @@
  */
 
 import { hostOf } from '../../../base/encoding/addresses.ts';
-import { chooseCluster } from '../../../proto/client/cluster-advice.ts';
+import { chooseCluster } from '../../../wire/status/cluster-advice.ts';
 import type { Reason, Sighting, View, Wait } from './first-start-io.ts';
 import { countSeeds, hasNameOfSeveral, isEmpty, seedsIn } from './seed-count.ts';
 

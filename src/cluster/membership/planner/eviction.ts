@@ -8,8 +8,8 @@
  */
 
 import { formatDuration } from '../../../base/text/units.ts';
+import { evictionReason } from '../../../machine/may-rejoin.ts';
 import type { MemberId } from '../../../raft/types.ts';
-import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
 import {
   deathText,
   goneWord,

@@ -11,8 +11,8 @@
  */
 
 import { formatDuration } from '../../../base/text/units.ts';
-import type { Problem } from '../../../proto/client/problems.ts';
 import type { MemberId, MemberInfo } from '../../../raft/types.ts';
+import type { Problem } from '../../../wire/status/problems.ts';
 import { type MemberView, nameOf, type PlannerInput } from './plan.ts';
 import type { Location } from './tolerance.ts';
 

@@ -4,8 +4,8 @@
 
 import { oneLine } from '../../../base/text/one-line.ts';
 import { formatDuration } from '../../../base/text/units.ts';
-import { toleranceText } from '../../../proto/client/tolerance-text.ts';
 import type { MemberChange, MemberId } from '../../../raft/types.ts';
+import { toleranceText } from '../../../wire/status/tolerance-text.ts';
 import {
   deathText,
   goneWord,

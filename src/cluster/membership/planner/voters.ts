@@ -13,8 +13,8 @@
  * Source: Raft thesis 4.2.1, 4.2.2 and 4.4; docs/adr/0009 and 0010.
  */
 
+import { evictionReason } from '../../../machine/may-rejoin.ts';
 import type { MemberChange, MemberId } from '../../../raft/types.ts';
-import { evictionReason } from '../../../state/cluster/may-rejoin.ts';
 import { lastingObstacleOf, leadRankOf, obstacleText, transferTo } from './leadership.ts';
 import {
   hasSuccessor,

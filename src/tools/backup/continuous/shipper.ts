@@ -13,11 +13,11 @@
 import { EventEmitter, once } from 'node:events';
 import { Backoff } from '../../../base/backoff.ts';
 import { hasCode, QuorateError } from '../../../base/errors.ts';
-import { futureBackupMillisMax } from '../../../base/limits.ts';
 import { mebibyte } from '../../../base/text/units.ts';
+import { futureBackupMillisMax } from '../../../model/limits.ts';
 import type { Entry, Index } from '../../../raft/types.ts';
-import type { LogRead } from '../../../replica/api.ts';
 import type { AgentReport } from '../../../server/backup/commands.ts';
+import type { LogRead } from '../../../serving/api.ts';
 import { type BackupFolder, endOfLog, type LogPoint, type StoredFile } from './backup-folder.ts';
 import { FolderCheck } from './folder-check.ts';
 import { type RecordedEnd, readEnd, recordEnd } from './recorded-end.ts';

@@ -7,8 +7,8 @@
 
 import { once } from 'node:events';
 import * as http2 from 'node:http2';
-import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.ts';
 import { allowsCleartext, cleartextError } from '../../../client/cleartext.ts';
+import { type LeaseId, leaseIdOf64 } from '../../../model/lease-id.ts';
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -16,9 +16,9 @@ import {
 import * as kv from '../../../proto/generated/etcdserverpb/kv.ts';
 import * as lease from '../../../proto/generated/etcdserverpb/lease.ts';
 import { MessageSplitter, prefixOf } from '../../../proto/grpc/message-splitter.ts';
-import { decode, encode, type MessageType, type Writable } from '../../../proto/protobuf.ts';
 import { staysOnThisHost } from '../../../transport/network/socket-path.ts';
 import { readableMessage } from '../../../transport/network/tls-errors.ts';
+import { decode, encode, type MessageType, type Writable } from '../../../wire/protobuf.ts';
 
 /** The time limit of a call to etcd, milliseconds. etcd itself gives up after about 7 s, but a
  * large page of keys takes longer. */

@@ -5,8 +5,8 @@
  */
 
 import { deserialize, serialize } from 'node:v8';
-import type { LeaseId } from '../../../base/lease-id.ts';
 import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.ts';
+import type { LeaseId } from '../../../model/lease-id.ts';
 import { noValue, type Rows, rowsIn } from '../../../state/rows/rows.ts';
 import { numberKey, withPrefix } from '../../../state/rows/tables.ts';
 import type { ZnodeFields } from '../../../state/zookeeper/znode.ts';

@@ -10,7 +10,7 @@
 import type { JuteReader } from '../../../api/zookeeper/jute.ts';
 import { opCode, readAcl } from '../../../api/zookeeper/requests.ts';
 import { WireError } from '../../../base/encoding/wire-error.ts';
-import type { LeaseId } from '../../../base/lease-id.ts';
+import type { LeaseId } from '../../../model/lease-id.ts';
 import { parentOf } from '../../../state/zookeeper/znode-path.ts';
 import { readerOf, type StoredState, specialOwner } from './zookeeper-files.ts';
 

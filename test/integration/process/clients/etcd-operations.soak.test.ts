@@ -16,7 +16,7 @@ import { connect as connectTls } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { portOf } from '../../../../src/base/encoding/addresses.ts';
-import { encode } from '../../../../src/proto/protobuf.ts';
+import { encode } from '../../../../src/wire/protobuf.ts';
 import { openssl, succeeds, testWith, tool } from '../../../requirements.ts';
 import { u32 } from '../../../support/api/http2-frames.ts';
 import { AuthClient, bytes, methods } from '../../../support/etcd/auth-client.ts';

@@ -11,7 +11,7 @@ import { RangeRequest, TxnRequest } from '../../../../src/proto/generated/etcdse
 import * as v1 from '../../../../src/proto/generated/quorate/v1/quorate.ts';
 import { LeaderRequest } from '../../../../src/proto/generated/v3electionpb/election.ts';
 import { prefixOf } from '../../../../src/proto/grpc/message-splitter.ts';
-import { encode } from '../../../../src/proto/protobuf.ts';
+import { encode } from '../../../../src/wire/protobuf.ts';
 import { anonymousMiB, Peak } from '../../../bench/process-cost.ts';
 import { linux, testWith } from '../../../requirements.ts';
 import { type ServerProcess, Servers, within } from '../../../support/process/servers.ts';

@@ -12,7 +12,7 @@ import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../../src/base/text/units.ts';
 import type { Client } from '../../../../src/client/client.ts';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
-import { encode, type MessageType, type Writable } from '../../../../src/proto/protobuf.ts';
+import { encode, type MessageType, type Writable } from '../../../../src/wire/protobuf.ts';
 import { anonymousMiB, commandOf, Peak } from '../../../bench/process-cost.ts';
 import { linux, testWith } from '../../../requirements.ts';
 import { sample } from '../../../soak.ts';

@@ -14,7 +14,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
 import { PutRequest } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
-import { encode } from '../../../../src/proto/protobuf.ts';
+import { encode } from '../../../../src/wire/protobuf.ts';
 import { type Outcome, quorate } from '../../../support/process/commands.ts';
 import { type ServerProcess, Servers, statusAt, within } from '../../../support/process/servers.ts';
 

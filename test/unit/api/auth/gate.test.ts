@@ -28,12 +28,12 @@ import {
   type WatchResponse,
 } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import { statusCode } from '../../../../src/proto/grpc/grpc-status.ts';
-import { decodeRequest, encode } from '../../../../src/proto/protobuf.ts';
-import type { ReplicaApi } from '../../../../src/replica/api.ts';
 import { nodeLogins } from '../../../../src/server/auth/node-logins.ts';
 import type { ServerConfig } from '../../../../src/server/settings/config.ts';
+import type { ReplicaApi } from '../../../../src/serving/api.ts';
 import type { AuthChange } from '../../../../src/state/commands/auth-commands.ts';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { decodeRequest, encode } from '../../../../src/wire/protobuf.ts';
 import { ApiFront } from '../../../support/api/api-front.ts';
 import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.ts';
 import { streamPair } from '../../../support/client/memory-stream.ts';

@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LocalState } from '../../../../src/api/common/local-state.ts';
 import { ServerSession } from '../../../../src/api/common/server-session.ts';
-import type { CommandOutcome, ReplicaApi } from '../../../../src/replica/api.ts';
+import type { CommandOutcome, ReplicaApi } from '../../../../src/serving/api.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 /** A follower whose leader answers every command at once, with entries 11, 12 and so on. */

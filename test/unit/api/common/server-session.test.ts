@@ -10,7 +10,7 @@ import { ClientMemory } from '../../../../src/api/admission/client-memory.ts';
 import { ServerSession } from '../../../../src/api/common/server-session.ts';
 import type { ErrorCode, ErrorInfo } from '../../../../src/base/errors.ts';
 import { Rng } from '../../../../src/base/rng.ts';
-import type { CommandOutcome, Outcome } from '../../../../src/replica/api.ts';
+import type { CommandOutcome, Outcome } from '../../../../src/serving/api.ts';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Reply } from '../../../../src/state/commands/commands.ts';
 import { Machine } from '../../../../src/state/machine.ts';

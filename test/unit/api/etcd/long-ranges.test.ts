@@ -17,9 +17,9 @@ import {
   RangeStreamResponse,
 } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.ts';
-import { decode, encode, type Writable } from '../../../../src/proto/protobuf.ts';
 import { wholeRange } from '../../../../src/state/commands/built-commands.ts';
 import type { RangeOp } from '../../../../src/state/commands/key-commands.ts';
+import { decode, encode, type Writable } from '../../../../src/wire/protobuf.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { Bench, text } from '../../../support/state/fixtures.ts';
 

@@ -13,8 +13,8 @@ import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.ts';
 import { mebibyte } from '../../../../src/base/text/units.ts';
 import { WatchDefinition, WatchResponse } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.ts';
-import { decode, encode, encodedPartsOf, type Writable } from '../../../../src/proto/protobuf.ts';
-import type { WatchListener } from '../../../../src/replica/api.ts';
+import type { WatchListener } from '../../../../src/serving/api.ts';
+import { decode, encode, encodedPartsOf, type Writable } from '../../../../src/wire/protobuf.ts';
 import { WatchStage } from '../../../support/replica/watch-stage.ts';
 import { put, txn } from '../../../support/state/key-ops.ts';
 

@@ -15,7 +15,7 @@ import type {
   Http2Stream,
   StreamListener,
 } from '../../../../src/proto/grpc/http2-stream.ts';
-import { decode, encode, type MessageType } from '../../../../src/proto/protobuf.ts';
+import { decode, encode, type MessageType } from '../../../../src/wire/protobuf.ts';
 import { u32 } from '../../../support/api/http2-frames.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 

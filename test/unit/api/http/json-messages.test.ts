@@ -6,12 +6,12 @@ import { type DescMessage, fromBinary, toJson } from '@bufbuild/protobuf';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bytesOf, jsonOf, requestsIn } from '../../../../src/api/http/json-messages.ts';
-import { txnOpsMax } from '../../../../src/base/limits.ts';
 import { mebibyte } from '../../../../src/base/text/units.ts';
+import { txnOpsMax } from '../../../../src/model/limits.ts';
 import { descriptors } from '../../../../src/proto/descriptors.ts';
 import { RangeResponse, TxnResponse } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import { LeaseTimeToLiveResponse } from '../../../../src/proto/generated/etcdserverpb/lease.ts';
-import { encode } from '../../../../src/proto/protobuf.ts';
+import { encode } from '../../../../src/wire/protobuf.ts';
 
 const listOf = (length: number, item: string): string => `{"a":[${Array(length).fill(item)}]}`;
 

@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { WatchRequest } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
-import type { WatchListener } from '../../../../src/replica/api.ts';
+import type { WatchListener } from '../../../../src/serving/api.ts';
 import { type BatchCall, call } from '../../../support/api/batch-line.ts';
 import { Talker } from '../../../support/api/talker.ts';
 

@@ -13,8 +13,8 @@ import {
 } from '../../../../src/base/metrics/activity.ts';
 import { byteText, textBytes } from '../../../../src/base/text/byte-text.ts';
 import { TopResponse } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
-import { encode } from '../../../../src/proto/protobuf.ts';
 import { controlBytesMax } from '../../../../src/transport/messages/control-codec.ts';
+import { encode } from '../../../../src/wire/protobuf.ts';
 
 function stage() {
   const seen = { now: 0, lookups: 0 };

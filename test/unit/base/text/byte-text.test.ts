@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { compareBytes } from '../../../../src/base/byte-order.ts';
 import { byteText, textBytes } from '../../../../src/base/text/byte-text.ts';
-import { compareBytes } from '../../../../src/state/commands/byte-order.ts';
 
 test('every byte comes back, whatever the length', () => {
   for (const length of [0, 1, 255, 4096, 4097, 10_000]) {

@@ -21,8 +21,8 @@ import type {
   ObservedStatus,
   PlanReport,
 } from '../../../../src/proto/client/client-messages.ts';
-import { toleranceText } from '../../../../src/proto/client/tolerance-text.ts';
-import { verdictOf } from '../../../../src/proto/client/verdict.ts';
+import { toleranceText } from '../../../../src/wire/status/tolerance-text.ts';
+import { verdictOf } from '../../../../src/wire/status/verdict.ts';
 
 function linesOf(watched: Watched, before: ClusterStatus | null, status: ClusterStatus) {
   return watched.changes(before, status).map(({ line }) => line);

@@ -7,10 +7,7 @@
 import { createHash } from 'node:crypto';
 import * as assert from 'uvu/assert';
 import { clusterIdOf } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type {
-  BootstrapRecord,
-  SignedBootstrap,
-} from '../../../../src/proto/peer/bootstrap-record.ts';
+import type { BootstrapRecord, SignedBootstrap } from '../../../../src/wire/bootstrap-record.ts';
 
 /** SHA-256, hex. */
 export const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

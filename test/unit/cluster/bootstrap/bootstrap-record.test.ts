@@ -21,7 +21,7 @@ import {
   signRecord,
   validateRecord,
 } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { BootstrapMember } from '../../../../src/proto/peer/bootstrap-record.ts';
+import type { BootstrapMember } from '../../../../src/wire/bootstrap-record.ts';
 import { hash } from './bootstrap-judge.ts';
 import { falseSigner } from './bootstrap-world.ts';
 

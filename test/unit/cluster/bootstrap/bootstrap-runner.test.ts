@@ -20,7 +20,6 @@ import {
 import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
 import { ControlRequests } from '../../../../src/cluster/operator/control-requests.ts';
-import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.ts';
 import type { Membership } from '../../../../src/raft/types.ts';
 import { Refs } from '../../../../src/replica/consensus/driver.ts';
 import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.ts';
@@ -28,6 +27,7 @@ import { Peers } from '../../../../src/replica/links/peers.ts';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
 import type { Transport } from '../../../../src/transport/transport.ts';
+import type { SignedBootstrap } from '../../../../src/wire/bootstrap-record.ts';
 import { FaultlessNetwork } from '../../../sim/env/faultless-network.ts';
 import { ListedSource } from '../../../support/replica/listed-source.ts';
 import { EventLog } from '../../../support/storage/wal-fixture.ts';

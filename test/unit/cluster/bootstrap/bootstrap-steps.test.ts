@@ -22,7 +22,7 @@ import type {
   BootstrapMember,
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../../src/proto/peer/bootstrap-record.ts';
+} from '../../../../src/wire/bootstrap-record.ts';
 import { hash } from './bootstrap-judge.ts';
 import { falseSigner } from './bootstrap-world.ts';
 

@@ -10,8 +10,8 @@ import { sharedNames } from '../../../../src/cluster/membership/planner/member-h
 import type { Plan, PlannerInput } from '../../../../src/cluster/membership/planner/plan.ts';
 import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
 import { placeVoters } from '../../../../src/cluster/membership/planner/voters.ts';
+import { mayRejoin } from '../../../../src/machine/may-rejoin.ts';
 import type { MemberChange, MemberId } from '../../../../src/raft/types.ts';
-import { mayRejoin } from '../../../../src/state/cluster/may-rejoin.ts';
 import { dead, deadFor, longDead, reporting, silent, well, world } from './planner-world.ts';
 
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });

@@ -14,12 +14,12 @@ import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy
 import { leaveJoint, planChange } from '../../../../src/raft/configuration/conf-change.ts';
 import type { CoreStatus, RaftCore } from '../../../../src/raft/core.ts';
 import type { Configuration, MemberChange, MemberId } from '../../../../src/raft/types.ts';
-import type { Outcome } from '../../../../src/replica/api.ts';
 import {
   type Driver,
   Refs,
   type RejectedRequest,
 } from '../../../../src/replica/consensus/driver.ts';
+import type { Outcome } from '../../../../src/serving/api.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { plainReport } from './planner-world.ts';
 

@@ -8,7 +8,7 @@ import type { PlannerInput } from '../../../../src/cluster/membership/planner/pl
 import { plan } from '../../../../src/cluster/membership/planner/planner.ts';
 import { whyNotStop } from '../../../../src/cluster/membership/planner/quorums.ts';
 import { stopVerdict } from '../../../../src/cluster/membership/planner/requests.ts';
-import { mayRejoin } from '../../../../src/state/cluster/may-rejoin.ts';
+import { mayRejoin } from '../../../../src/machine/may-rejoin.ts';
 import { dead, reporting, silent, stepsOf, well, world } from './planner-world.ts';
 
 const stops = reporting({ phase: 'stopping' });

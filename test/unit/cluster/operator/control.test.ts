@@ -9,15 +9,12 @@ import * as assert from 'uvu/assert';
 import type { PeerAddresses } from '../../../../src/base/encoding/address-list.ts';
 import { Rng } from '../../../../src/base/rng.ts';
 import { Control, type ControlDeps } from '../../../../src/cluster/operator/control.ts';
-import type {
-  LeaderMethod,
-  OperatorRequest,
-} from '../../../../src/proto/client/operator-methods.ts';
 import { Refs } from '../../../../src/replica/consensus/driver.ts';
 import type { Replica } from '../../../../src/replica/replica.ts';
 import { givenUpError } from '../../../../src/state/cluster/lifecycle.ts';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
+import type { LeaderMethod, OperatorRequest } from '../../../../src/wire/operator-methods.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { configurationOf } from '../../../support/state/fixtures.ts';
 

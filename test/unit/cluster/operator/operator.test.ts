@@ -11,13 +11,10 @@ import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy
 import type { Control } from '../../../../src/cluster/operator/control.ts';
 import { Operator } from '../../../../src/cluster/operator/operator.ts';
 import type { MemberStatus, ObservedStatus } from '../../../../src/proto/client/client-messages.ts';
-import type {
-  OperatorRequest,
-  OperatorResponse,
-} from '../../../../src/proto/client/operator-methods.ts';
-import type { Outcome } from '../../../../src/replica/api.ts';
 import type { Replica } from '../../../../src/replica/replica.ts';
+import type { Outcome } from '../../../../src/serving/api.ts';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import type { OperatorRequest, OperatorResponse } from '../../../../src/wire/operator-methods.ts';
 import { Bench, configurationOf } from '../../../support/state/fixtures.ts';
 
 const noLeader = { code: 'NO_LEADER', message: 'no leader is known' } as const;

@@ -5,13 +5,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { controlForRemote } from '../../../../src/transport/messages/control-codec.ts';
 import {
   addressesForRemote,
   errorForRemote,
   statusForRemote,
-} from '../../../../src/proto/client/remote-view.ts';
-import { secondCluster } from '../../../../src/proto/client/verdict.ts';
-import { controlForRemote } from '../../../../src/transport/messages/control-codec.ts';
+} from '../../../../src/wire/status/remote-view.ts';
+import { secondCluster } from '../../../../src/wire/status/verdict.ts';
 
 const addresses = ['10.0.0.1:5', '127.0.0.1:5', '127.0.1.1:5', '[::1]:5', 'localhost:5', 'db1:5'];
 const reported = ['10.0.0.1:5', 'db1:5'];

@@ -6,7 +6,7 @@
 import * as assert from 'uvu/assert';
 import type { Index } from '../../../../src/raft/types.ts';
 import { SegmentCleaner } from '../../../../src/replica/compaction/segment-cleaner.ts';
-import { RecordReader } from '../../../../src/replica/reads/record-reader.ts';
+import { RecordReader } from '../../../../src/serving/reads/record-reader.ts';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Command } from '../../../../src/state/commands/commands.ts';
 import { Machine } from '../../../../src/state/machine.ts';

@@ -6,8 +6,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CoreStatus } from '../../../../src/raft/core.ts';
-import type { Outcome } from '../../../../src/replica/api.ts';
 import { VersionGate } from '../../../../src/replica/consensus/version-gate.ts';
+import type { Outcome } from '../../../../src/serving/api.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Reply } from '../../../../src/state/commands/commands.ts';
 import { Machine } from '../../../../src/state/machine.ts';

@@ -3,12 +3,12 @@
  */
 
 import type { ErrorInfo } from '../../../../src/base/errors.ts';
-import type { DiskFitness } from '../../../../src/proto/client/problems.ts';
 import type { RaftCore } from '../../../../src/raft/core.ts';
 import type { Configuration, MemberId } from '../../../../src/raft/types.ts';
 import { DiskAlarm } from '../../../../src/replica/health/disk-alarm.ts';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Shortage } from '../../../../src/storage/log/log-store.ts';
+import type { DiskFitness } from '../../../../src/wire/status/problems.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { configurationOf } from '../../raft/lone-core.ts';
 

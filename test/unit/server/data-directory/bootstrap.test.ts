@@ -8,7 +8,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { nodeClock } from '../../../../src/base/node-clock.ts';
 import { bootstrapRecord } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.ts';
 import {
   bootstrapAlone,
   randomHex,
@@ -20,6 +19,7 @@ import {
 } from '../../../../src/server/data-directory/data-directory.ts';
 import type { DiskError } from '../../../../src/storage/disk/disk.ts';
 import { inspectDirectory } from '../../../../src/tools/verify/inspect.ts';
+import type { SignedBootstrap } from '../../../../src/wire/bootstrap-record.ts';
 import { messageOf } from '../../../support/caught-errors.ts';
 import { withDirectory } from '../../../support/server/with-directory.ts';
 import { EventLog } from '../../../support/storage/wal-fixture.ts';

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../../src/replica/api.ts';
 import { warnOfUsers } from '../../../../src/server/process/exposure.ts';
+import type { ReplicaApi } from '../../../../src/serving/api.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { CollectedLog } from '../../../support/transport/transport-world.ts';
 

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { KeyRange } from '../../../../src/base/data.ts';
 import { Rng } from '../../../../src/base/rng.ts';
+import type { KeyRange } from '../../../../src/model/data.ts';
 import {
   type AuthChange,
   action,

@@ -6,8 +6,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ServerSession } from '../../../../src/api/common/server-session.ts';
-import { idempotencyMillisMax } from '../../../../src/base/limits.ts';
-import type { ReplicaApi } from '../../../../src/replica/api.ts';
+import { idempotencyMillisMax } from '../../../../src/model/limits.ts';
+import type { ReplicaApi } from '../../../../src/serving/api.ts';
 import type { AuthChange } from '../../../../src/state/commands/auth-commands.ts';
 import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { evictionReason } from '../../../../src/state/cluster/may-rejoin.ts';
-import { historyRowsMax } from '../../../../src/state/cluster/members.ts';
+import { evictionReason } from '../../../../src/machine/may-rejoin.ts';
+import { historyRowsMax } from '../../../../src/machine/members.ts';
 import { Bench, configurationOf } from '../../../support/state/fixtures.ts';
 import { stateHash } from '../../../support/state/state-hash.ts';
 

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import {
   policySettingsMax,
   validatePolicySettings,
-} from '../../../../src/state/cluster/policy-settings.ts';
+} from '../../../../src/machine/policy-settings.ts';
 import type { PolicySetting } from '../../../../src/state/commands/cluster-commands.ts';
 import { Bench, outcome } from '../../../support/state/fixtures.ts';
 import { stateHash } from '../../../support/state/state-hash.ts';

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { versionOutlook, whyNotNewer } from '../../../../src/state/cluster/version-outlook.ts';
+import { versionOutlook, whyNotNewer } from '../../../../src/machine/version-outlook.ts';
 
 type Row = readonly [
   what: string,

@@ -4,12 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { KeyResult, StreamState } from '../../../../src/base/data.ts';
 import { ByteReader } from '../../../../src/base/encoding/byte-reader.ts';
 import { ByteWriter } from '../../../../src/base/encoding/byte-writer.ts';
 import type { Format } from '../../../../src/base/encoding/format.ts';
 import { error as errorFormat } from '../../../../src/base/encoding/rejection-format.ts';
 import { type ErrorCode, errorTable } from '../../../../src/base/errors.ts';
+import type { KeyResult, StreamState } from '../../../../src/model/data.ts';
 import { reply as replyFormat } from '../../../../src/state/reply-format.ts';
 import { error, reply } from '../../../support/codecs/arbitraries.ts';
 import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';

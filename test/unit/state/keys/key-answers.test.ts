@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keysAnsweredMax } from '../../../../src/base/limits.ts';
 import { Rng } from '../../../../src/base/rng.ts';
+import { keysAnsweredMax } from '../../../../src/model/limits.ts';
 import type { KeyOp } from '../../../../src/state/commands/key-commands.ts';
 import { answerBytesOf } from '../../../../src/state/keys/key-version.ts';
 import { sample } from '../../../soak.ts';

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keyBytesMax } from '../../../../src/base/limits.ts';
+import { keyBytesMax } from '../../../../src/model/limits.ts';
 import type { Claim, PutOp } from '../../../../src/state/commands/key-commands.ts';
 import { sequentialKey } from '../../../../src/state/commands/key-commands.ts';
 import { Bench, outcome, text } from '../../../support/state/fixtures.ts';

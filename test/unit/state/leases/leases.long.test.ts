@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { LeaseId } from '../../../../src/base/lease-id.ts';
-import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../../../src/base/limits.ts';
 import { Rng } from '../../../../src/base/rng.ts';
 import type { ByteText } from '../../../../src/base/text/byte-text.ts';
+import type { LeaseId } from '../../../../src/model/lease-id.ts';
+import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../../../src/model/limits.ts';
 import type { Reply } from '../../../../src/state/commands/commands.ts';
 import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.ts';
 import { KeyValues } from '../../../../src/state/keys/key-values.ts';

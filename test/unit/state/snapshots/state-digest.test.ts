@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { StateDigest } from '../../../../src/state/snapshots/state-digest.ts';
+import { StateDigest } from '../../../../src/machine/state-digest.ts';
 
 type Step = (digest: StateDigest) => void;
 

@@ -2,7 +2,7 @@
  * What tests of streams share: the commands in few words, on a machine of their own.
  */
 
-import type { SessionTag } from '../../../../src/base/sessions/session-tag.ts';
+import type { SessionTag } from '../../../../src/model/sessions/session-tag.ts';
 import type { Reply, StreamChange } from '../../../../src/state/commands/commands.ts';
 import type { AppendConditions } from '../../../../src/state/commands/key-commands.ts';
 import { Bench } from '../../../support/state/fixtures.ts';

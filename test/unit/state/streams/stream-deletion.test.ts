@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { heldByLeaseMax } from '../../../../src/base/limits.ts';
 import { Rng } from '../../../../src/base/rng.ts';
+import { heldByLeaseMax } from '../../../../src/model/limits.ts';
 import type { Command } from '../../../../src/state/commands/commands.ts';
 import type { Consume } from '../../../../src/state/commands/group-commands.ts';
 import { weightOf } from '../../../../src/state/formats.ts';

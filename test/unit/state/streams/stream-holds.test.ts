@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Retention } from '../../../../src/base/data.ts';
-import { RetentionAlarm } from '../../../../src/replica/health/retention-alarm.ts';
+import type { Retention } from '../../../../src/model/data.ts';
+import { RetentionAlarm } from '../../../../src/serving/quota/retention-alarm.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Command, Reply, StreamChange } from '../../../../src/state/commands/commands.ts';
 import type { Consume } from '../../../../src/state/commands/group-commands.ts';

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SessionTag } from '../../../../src/base/sessions/session-tag.ts';
+import type { SessionTag } from '../../../../src/model/sessions/session-tag.ts';
 import type { StreamChange } from '../../../../src/state/commands/commands.ts';
 import type { AppendConditions } from '../../../../src/state/commands/key-commands.ts';
 import { stateHash } from '../../../support/state/state-hash.ts';

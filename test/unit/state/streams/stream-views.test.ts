@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { streamViewsReported } from '../../../../src/base/limits.ts';
+import { streamViewsReported } from '../../../../src/model/limits.ts';
 import { StreamViews } from '../../../../src/state/streams/stream-views.ts';
 
 /** Views that end before these sequences; the one behind them is open. */

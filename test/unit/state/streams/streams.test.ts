@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { streamNameBytesMax } from '../../../../src/base/limits.ts';
+import { streamNameBytesMax } from '../../../../src/model/limits.ts';
 import { validateStreamName } from '../../../../src/state/commands/stream-name.ts';
 import { MachineParts } from '../../../../src/state/machine.ts';
 import { streamViewsMax } from '../../../../src/state/streams/stream-views.ts';

@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.ts';
 import { loadBootstrap, saveBootstrap } from '../../../../src/storage/directory/directory-files.ts';
 import type { CheckedDirectory } from '../../../../src/storage/disk/checked-file.ts';
+import type { SignedBootstrap } from '../../../../src/wire/bootstrap-record.ts';
 import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.ts';
 import { checksum } from '../../../support/storage/wal-fixture.ts';
 

@@ -6,13 +6,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
 import * as proto from '../../../../src/proto/generated/quorate/peer/v1/peer.ts';
-import { encode } from '../../../../src/proto/protobuf.ts';
 import type { Handshake } from '../../../../src/transport/messages/handshake.ts';
 import {
   decodeHandshake,
   encodeHandshake,
   handshakeBytesMax,
 } from '../../../../src/transport/messages/handshake-codec.ts';
+import { encode } from '../../../../src/wire/protobuf.ts';
 import { handshake } from '../../../support/codecs/arbitraries.ts';
 import { codecSuite, isWireError } from '../../../support/codecs/codec-suite.ts';
 

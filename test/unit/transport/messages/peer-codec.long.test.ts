@@ -5,13 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
-import { commandBytesMax } from '../../../../src/base/limits.ts';
-import type {
-  LeaderMethod,
-  OperatorRequest,
-} from '../../../../src/proto/client/operator-methods.ts';
+import { commandBytesMax } from '../../../../src/model/limits.ts';
 import { Control } from '../../../../src/proto/generated/quorate/peer/v1/peer.ts';
-import { encode, type Writable } from '../../../../src/proto/protobuf.ts';
 import {
   controlBytesMax,
   decodeControl,
@@ -21,6 +16,8 @@ import { decodeForward } from '../../../../src/transport/messages/forward-codec.
 import { decodeRequest, encodeRequest } from '../../../../src/transport/messages/operator-codec.ts';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
 import { peersMax } from '../../../../src/transport/messages/peer-messages.ts';
+import type { LeaderMethod, OperatorRequest } from '../../../../src/wire/operator-methods.ts';
+import { encode, type Writable } from '../../../../src/wire/protobuf.ts';
 import { control, forward } from '../../../support/codecs/arbitraries.ts';
 import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';
 import { encodeForward } from '../../../support/transport/whole-frames.ts';
