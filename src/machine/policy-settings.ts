@@ -5,7 +5,7 @@
  * only the syntax and the total size, with the same result on every replica.
  */
 
-import { containerSetting, keyHistorySetting } from '../model/limits.ts';
+import { containerSetting, keyHistorySetting } from '../base/limits.ts';
 import type { PolicySetting, SetPolicy } from '../state/commands/cluster-commands.ts';
 import type { ApplyMeta, Reply } from '../state/commands/commands.ts';
 import { rejected } from '../state/commands/rejected.ts';

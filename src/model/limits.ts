@@ -1,16 +1,12 @@
 /**
- * The limits of the system. Proposing, encoding and decoding all check a size against the same
- * constant: a server that accepts data which it cannot read back has lost it (etcd #14025).
+ * The limits of keys, streams, leases, users and messages. The library, the front ends and the
+ * state machine check a size against the same constant.
  */
+
+import { commandBytesMax, numbersMax } from '../base/limits.ts';
 
 /** Largest payload of one record or value, bytes (the default of the `recordBytesMax` option). */
 export const recordBytesMaxDefault = 1024 * 1024;
-
-/** Largest command in one log entry, bytes: a batch of records and its header. */
-export const commandBytesMax = 4 * 1024 * 1024;
-
-/** Largest frame on a network stream and in the write-ahead log, bytes. */
-export const frameBytesMax = 8 * 1024 * 1024;
 
 /** Largest key of the key-value store, bytes: more than etcd allows for a whole request by
  * default. */
@@ -28,15 +24,6 @@ export const txnOpsMax = 16_384;
 /** Most keys that one command may scan. Scanning this many takes about 0.2 s. Every server applies
  * the command, and answers nothing meanwhile. */
 export const scannedKeysMax = 100_000;
-
-/** The policy setting for the most disk space that the history of keys takes, MiB. When the history
- * grows beyond that size, its oldest revisions are compacted. */
-export const keyHistorySetting = { name: 'history-mib', initial: 512, least: 1, most: 1_000_000 };
-
-/** The policy setting for how long a container znode stays after it has lost its last child,
- * milliseconds. ZooKeeper looks for such nodes once a minute. A shorter time can stop Curator's
- * `LeaderLatch`: version 5.7 waits for ever if its container is gone when it reconnects. */
-export const containerSetting = { name: 'container-ms', initial: 60_000, least: 1, most: 1e9 };
 
 /** Most records in one append command. */
 export const batchRecordsMax = 10_000;
@@ -118,10 +105,7 @@ export const leaseTtlMillisMax = 9_000_000_000_000;
 export const leasesMax = 1_000_000;
 
 /** Most leases that one command renews, or one answer lists. */
-export const leasesPerCommandMax = 10_000;
-
-/** Largest index, term, revision or sequence: above it, a double is not exact any more. */
-export const counterMax = Number.MAX_SAFE_INTEGER;
+export const leasesPerCommandMax = numbersMax;
 
 /** The highest revision that a cluster may take over from another store, such as etcd, and continue
  * from. This leaves half of all exact integers for new revisions. */
@@ -133,24 +117,11 @@ export const loginBytesMax = 16 * 1024;
 /** Longest password, UTF-8 bytes. bcrypt would ignore the rest. */
 export const passwordBytesMax = 72;
 
-/** How far in the future a backup's date may lie, milliseconds. A later date comes from a wrong
- * clock, so the backup's age is unknown. */
-export const futureBackupMillisMax = 3_600_000;
-
 /** The default number of rows in each list of `quorate top`. */
 export const topRowsDefault = 10;
 /** Most rows in each list of `quorate top`. A server's part of the answer has up to three times as
  * many rows, and must fit into a message between servers. */
 export const topRowsMax = 50;
-
-/** The longest time that a linearizable read waits to get its read index and to apply the log up to
- * that index, milliseconds. */
-export const readMillisMax = 3000;
-
-/** The longest write to a client's socket, bytes. TLS keeps a buffer as large as its longest write.
- * Each write takes a turn of the event loop, so a smaller limit would slow down a client that reads
- * much. */
-export const clientWriteBytesMax = 128 * 1024;
 
 /** A connection counts as making progress, and so not as stalled, each time that this many bytes
  * have moved over it. */

@@ -14,11 +14,12 @@
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
+import { readMillisMax } from '../../base/limits.ts';
 import { type Log, silentLog } from '../../base/log.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
 import { Pacer } from '../../base/pacer.ts';
 import { mebibyte } from '../../base/text/units.ts';
-import { progressBytes, readMillisMax } from '../../model/limits.ts';
+import { progressBytes } from '../../model/limits.ts';
 import { type Reader, ReadTurns } from './read-turns.ts';
 
 /** Largest message that is decoded before a login, bytes. A name and a password fit many times. */

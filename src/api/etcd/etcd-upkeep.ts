@@ -9,8 +9,8 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Queue } from '../../base/collections/queue.ts';
 import { portOf } from '../../base/encoding/addresses.ts';
+import { keyHistorySetting } from '../../base/limits.ts';
 import { parseDuration } from '../../base/text/units.ts';
-import { keyHistorySetting } from '../../model/limits.ts';
 import type { ReplicaApi, StateView } from '../../serving/api.ts';
 import { type Listings, listingLimits } from '../../state/commands/cluster-commands.ts';
 import { encodeCommand } from '../../state/commands/command-codec.ts';

@@ -4,6 +4,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { compareBytes } from '../../base/byte-order.ts';
+import { counterMax } from '../../base/limits.ts';
 import type {
   DeleteRangeResult,
   KeyRange,
@@ -15,7 +16,6 @@ import type {
   TxnResult,
 } from '../../model/data.ts';
 import { leaseIdOf64 } from '../../model/lease-id.ts';
-import { counterMax } from '../../model/limits.ts';
 import type {
   Compare,
   DeleteRangeResponse as Deleted,

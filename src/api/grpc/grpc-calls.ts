@@ -9,8 +9,9 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import { queuedTooLong } from '../../base/errors.ts';
+import { clientWriteBytesMax } from '../../base/limits.ts';
 import type { Begun, RequestMeter } from '../../base/metrics/meters.ts';
-import { clientWriteBytesMax, queueShareMax } from '../../model/limits.ts';
+import { queueShareMax } from '../../model/limits.ts';
 import {
   errorName,
   type GrpcError,

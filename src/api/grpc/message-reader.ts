@@ -8,7 +8,7 @@
  */
 
 import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.ts';
-import { commandBytesMax } from '../../model/limits.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.ts';
 import type { Http2Stream } from '../../proto/grpc/http2-stream.ts';
 import { messageLength, prefixBytes } from '../../proto/grpc/message-splitter.ts';

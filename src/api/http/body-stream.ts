@@ -9,7 +9,7 @@
 import { type Duplex, Readable } from 'node:stream';
 import { Queue } from '../../base/collections/queue.ts';
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
-import { clientWriteBytesMax } from '../../model/limits.ts';
+import { clientWriteBytesMax } from '../../base/limits.ts';
 import type { StreamListener } from '../../proto/grpc/http2-stream.ts';
 
 /** How long a client may take to read its last messages before the server closes the connection,

@@ -3,9 +3,10 @@
  * reflection. As JSON, the path of a method is its name: `GrantLease` is `/v1/grant-lease`.
  */
 
+import { frameBytesMax } from '../../base/limits.ts';
 import type { Log } from '../../base/log.ts';
 import { Meters } from '../../base/metrics/meters.ts';
-import { frameBytesMax, recordBytesMaxDefault } from '../../model/limits.ts';
+import { recordBytesMaxDefault } from '../../model/limits.ts';
 import {
   HealthDefinition,
   HealthCheckResponse_ServingStatus as health,

@@ -4,9 +4,8 @@
  * from the table (`ValueOf`, `UnionOf`), so it cannot differ either.
  */
 
-import type { LeaseId } from '../../model/lease-id.ts';
-import { leasesPerCommandMax } from '../../model/limits.ts';
 import { assert } from '../assert.ts';
+import { numbersMax } from '../limits.ts';
 import { ByteReader } from './byte-reader.ts';
 import { ByteWriter } from './byte-writer.ts';
 import { WireError } from './wire-error.ts';
@@ -57,13 +56,10 @@ export const u64: Format<number> = {
 };
 
 /** A signed number of 64 bits. It is read as a bigint only beyond ±(2⁵³−1). */
-const i64: Format<number | bigint> = {
+export const i64: Format<number | bigint> = {
   write: (writer, value) => writer.i64(value),
   read: (reader) => reader.i64(),
 };
-
-/** The id of a lease, or 0. */
-export const leaseId: Format<LeaseId> = i64;
 
 /** A whole number in ±(2⁵³−1). */
 export const signed = checked(i64, Number.isSafeInteger, 'a number beyond 2^53') as Format<number>;
@@ -361,26 +357,7 @@ export const numbers: Format<readonly number[]> = {
   },
 };
 
-/** A list of lease ids, in the compact format `numbers`. An id that does not fit there (negative, 0
- * or a bigint) is written as 0, and follows after the list as 8 bytes. */
-export const leaseIds: Format<readonly LeaseId[]> = {
-  write: (writer, ids) => {
-    numbers.write(
-      writer,
-      ids.map((id) => (isCounter(id) ? id : 0)),
-    );
-    for (const id of ids) if (!isCounter(id)) writer.i64(id);
-  },
-  read: (reader) => numbers.read(reader).map((number) => number || otherId.read(reader)),
-};
-
-const otherId = checked(leaseId, (id) => !isCounter(id), 'an id with more bytes than it needs');
-
-function isCounter(id: LeaseId): id is number {
-  return typeof id === 'number' && id > 0;
-}
-
 function checkCount(count: number): void {
-  if (count <= leasesPerCommandMax) return;
-  throw new WireError(`${count} numbers, more than the ${leasesPerCommandMax} allowed`);
+  if (count <= numbersMax) return;
+  throw new WireError(`${count} numbers, more than the ${numbersMax} allowed`);
 }

@@ -4,6 +4,7 @@
 
 import { hasMoreItems } from '../../base/encoding/json-text.ts';
 import { CommandError } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import type { Client } from '../../client/client.ts';
 import type {
@@ -13,7 +14,6 @@ import type {
   WatchedRevision,
 } from '../../client/types/key-shapes.ts';
 import { formatLeaseId } from '../../model/lease-id.ts';
-import { commandBytesMax } from '../../model/limits.ts';
 import {
   consistencyOf,
   defined,

@@ -6,8 +6,8 @@
 
 import { createReadStream, fstatSync } from 'node:fs';
 import { CommandError } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { splitLines } from '../../base/text/lines.ts';
-import { commandBytesMax } from '../../model/limits.ts';
 import { type DataArgument, kind } from '../common/arguments.ts';
 import type { CommandContext } from '../common/context.ts';
 import { UsageError } from '../common/error-text.ts';

@@ -5,8 +5,8 @@
  */
 
 import { type ErrorCode, invalidInput, QuorateError } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { transmissionMillis } from '../../base/transmission-time.ts';
-import { commandBytesMax } from '../../model/limits.ts';
 import { type ApiMethod, callOf, type EncodedCall } from '../../proto/client/api.ts';
 import type { Consistency } from '../../proto/client/client-messages.ts';
 import type { Decoded, Writable } from '../../wire/protobuf.ts';

@@ -5,9 +5,10 @@
 
 import type { Clock } from '../../base/clock.ts';
 import { QuorateError } from '../../base/errors.ts';
+import { counterMax } from '../../base/limits.ts';
 import { waitAtMost } from '../../base/node-clock.ts';
 import type { GroupState } from '../../model/data.ts';
-import { counterMax, leaseTtlMillisDefault } from '../../model/limits.ts';
+import { leaseTtlMillisDefault } from '../../model/limits.ts';
 import { callOf, methods } from '../../proto/client/api.ts';
 import { takes } from '../arguments.ts';
 import { awaitCall } from '../readers/follow.ts';

@@ -19,8 +19,9 @@ import {
   wrong,
 } from '../../base/arguments.ts';
 import { invalidInput } from '../../base/errors.ts';
+import { counterMax } from '../../base/limits.ts';
 import { type LeaseId, leaseIdOf } from '../../model/lease-id.ts';
-import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../model/limits.ts';
+import { leaseTtlMillisMax, recordKeyBytesMax } from '../../model/limits.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import type { Writable } from '../../wire/protobuf.ts';
 import { key, line, ownBytes, prefix, streamName } from '../support/bytes.ts';

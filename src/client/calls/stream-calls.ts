@@ -4,8 +4,8 @@
  */
 
 import { invalidInput } from '../../base/errors.ts';
+import { counterMax } from '../../base/limits.ts';
 import type { StreamState } from '../../model/data.ts';
-import { counterMax } from '../../model/limits.ts';
 import { type ApiMethod, methods } from '../../proto/client/api.ts';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.ts';
 import type { Decoded, Writable } from '../../wire/protobuf.ts';

@@ -8,9 +8,10 @@ import * as v from 'valibot';
 import { text, wrong } from '../../base/arguments.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { QuorateError } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { isOneLine } from '../../base/text/one-line.ts';
 import { utf8Length } from '../../base/text/utf8.ts';
-import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../model/limits.ts';
+import { keyBytesMax, streamNameBytesMax } from '../../model/limits.ts';
 import type { Data } from '../types/calls.ts';
 
 /**

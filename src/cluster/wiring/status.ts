@@ -4,7 +4,7 @@
  * a cluster.
  */
 
-import { futureBackupMillisMax } from '../../model/limits.ts';
+import { futureBackupMillisMax } from '../../base/limits.ts';
 import type {
   ClusterStatus,
   Finding,

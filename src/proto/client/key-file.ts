@@ -8,11 +8,11 @@
  */
 
 import { hasMoreItems, jsonValues } from '../../base/encoding/json-text.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { splitLines } from '../../base/text/lines.ts';
 import { formatSize } from '../../base/text/units.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
-import { commandBytesMax } from '../../model/limits.ts';
 import { bytesOfBase64, type KeyLine, parseKeyLine } from './key-lines.ts';
 
 /** The largest object. JSON may write one byte as six, and a line also has field names. */

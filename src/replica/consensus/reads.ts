@@ -9,8 +9,8 @@
 
 import { assert } from '../../base/assert.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { readMillisMax } from '../../base/limits.ts';
 import type { Tracer } from '../../base/metrics/tracer.ts';
-import { readMillisMax } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { PartDeps } from '../part-deps.ts';
 import type { RejectedRequest } from './driver.ts';

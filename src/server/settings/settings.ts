@@ -8,13 +8,9 @@
  */
 
 import * as v from 'valibot';
+import { commandBytesMax, keyHistorySetting } from '../../base/limits.ts';
 import { formatSize, mebibyte } from '../../base/text/units.ts';
-import {
-  commandBytesMax,
-  keyHistorySetting,
-  recordBytesMaxDefault,
-  txnOpsMax,
-} from '../../model/limits.ts';
+import { recordBytesMaxDefault, txnOpsMax } from '../../model/limits.ts';
 import { serverRoles } from '../../transport/messages/member-record.ts';
 import {
   accounts,

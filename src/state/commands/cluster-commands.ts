@@ -16,7 +16,7 @@ import {
   u64,
   word,
 } from '../../base/encoding/format.ts';
-import { commandBytesMax } from '../../model/limits.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
 import { sessionCaller } from './auth-commands.ts';
 

@@ -11,7 +11,7 @@ import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { bodyReader, encode } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import { unlessThrown } from '../../base/errors.ts';
-import { commandBytesMax } from '../../model/limits.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import { commandVersion, headBytes, sessionTag } from '../command-format.ts';
 import { commandFormats } from '../formats.ts';

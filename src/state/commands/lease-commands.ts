@@ -5,14 +5,8 @@
  * the same result, which leases have expired.
  */
 
-import {
-  leaseId,
-  leaseIds,
-  numbers,
-  record,
-  type UnionOf,
-  u64,
-} from '../../base/encoding/format.ts';
+import { numbers, record, type UnionOf, u64 } from '../../base/encoding/format.ts';
+import { leaseId, leaseIds } from '../../model/lease-formats.ts';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
 
 /** The two times that leaders count and write into the log, milliseconds (leases.ts). */

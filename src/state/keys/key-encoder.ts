@@ -6,9 +6,9 @@
  * Invariant: the encoder keeps no reference to a value, so values may be borrowed from the store.
  */
 
+import { clientWriteBytesMax } from '../../base/limits.ts';
 import { type ByteText, byteAt, textBytes } from '../../base/text/byte-text.ts';
 import type { EncodedKeys } from '../../model/data.ts';
-import { clientWriteBytesMax } from '../../model/limits.ts';
 import type { KeyFields } from '../commands/key-commands.ts';
 import { type KeyVersion, noBytes } from './key-version.ts';
 

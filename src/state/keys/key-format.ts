@@ -10,7 +10,6 @@ import {
   type Fields,
   type Format,
   flag,
-  leaseId,
   list,
   maybe,
   nested,
@@ -26,8 +25,10 @@ import {
   word,
 } from '../../base/encoding/format.ts';
 import { error } from '../../base/encoding/rejection-format.ts';
+import { commandBytesMax, counterMax } from '../../base/limits.ts';
 import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../model/data.ts';
-import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../model/limits.ts';
+import { leaseId } from '../../model/lease-formats.ts';
+import { batchRecordsMax, keyBytesMax } from '../../model/limits.ts';
 import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
 import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.ts';

@@ -10,8 +10,9 @@
 import sortedBTree from 'sorted-btree';
 import { compareBytes } from '../../base/byte-order.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { counterMax } from '../../base/limits.ts';
 import type { RangeResult } from '../../model/data.ts';
-import { counterMax, keysAnsweredMax } from '../../model/limits.ts';
+import { keysAnsweredMax } from '../../model/limits.ts';
 import type { RangeOp } from '../commands/key-commands.ts';
 import { KeyEncoder } from './key-encoder.ts';
 import { liveOf } from './key-index.ts';

@@ -8,16 +8,11 @@
 import { assert, unreachable } from '../../base/assert.ts';
 import { ascending, compareBytes } from '../../base/byte-order.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { commandBytesMax, counterMax } from '../../base/limits.ts';
 import { type ByteText, byteText, textBytes } from '../../base/text/byte-text.ts';
 import type { AppendOpResult, KeyRange, KeyResult } from '../../model/data.ts';
 import { type LeaseId, leaseNotFound } from '../../model/lease-id.ts';
-import {
-  commandBytesMax,
-  counterMax,
-  keyAnswerBytesMax,
-  leasesMax,
-  revisionSkippedMax,
-} from '../../model/limits.ts';
+import { keyAnswerBytesMax, leasesMax, revisionSkippedMax } from '../../model/limits.ts';
 import type { ApplyMeta, Reply } from '../commands/commands.ts';
 import {
   type AcknowledgeOp,

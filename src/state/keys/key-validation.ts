@@ -7,9 +7,10 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { type ByteText, byteText } from '../../base/text/byte-text.ts';
 import type { KeyRange } from '../../model/data.ts';
-import { commandBytesMax, keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../model/limits.ts';
+import { keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../model/limits.ts';
 import type { KeyOp, TxnOp } from '../commands/key-commands.ts';
 import { addsKey } from '../commands/op-traits.ts';
 import { SpanSet, spanOf } from './key-span.ts';

@@ -12,9 +12,9 @@
 import { assert } from '../../base/assert.ts';
 import { isLong } from '../../base/encoding/byte-parts.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { keyHistorySetting } from '../../base/limits.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
-import { keyHistorySetting } from '../../model/limits.ts';
 import type { Rows } from '../rows/rows.ts';
 import {
   type RevisionGap,

@@ -8,7 +8,7 @@
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { type Format, union, type Variants } from '../../base/encoding/format.ts';
-import { frameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
 import { rowFormats } from '../formats.ts';
 import type { StateRow } from './state-rows.ts';
 

@@ -9,7 +9,6 @@ import type { UnionOf, ValueOf } from '../../base/encoding/format.ts';
 import {
   bytes,
   flag,
-  leaseId,
   list,
   numbers,
   optional,
@@ -20,7 +19,9 @@ import {
   u64,
   u64OrNull,
 } from '../../base/encoding/format.ts';
-import { frameBytesMax, streamNameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import { leaseId } from '../../model/lease-formats.ts';
+import { streamNameBytesMax } from '../../model/limits.ts';
 import type { LogBase } from '../../raft/types.ts';
 import type { RowTable } from '../command-format.ts';
 import type { Limits } from '../commands/auth-commands.ts';

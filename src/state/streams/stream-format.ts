@@ -16,8 +16,9 @@ import {
   union,
   type Variants,
 } from '../../base/encoding/format.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import type { Retention, StreamState, StreamView } from '../../model/data.ts';
-import { commandBytesMax, streamViewsReported } from '../../model/limits.ts';
+import { streamViewsReported } from '../../model/limits.ts';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
 import type {
   Append,

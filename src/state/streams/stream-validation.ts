@@ -8,14 +8,10 @@
 import { unreachable } from '../../base/assert.ts';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { utf8Length } from '../../base/text/utf8.ts';
 import type { Retention } from '../../model/data.ts';
-import {
-  batchRecordsMax,
-  commandBytesMax,
-  leaseTtlMillisMax,
-  recordKeyBytesMax,
-} from '../../model/limits.ts';
+import { batchRecordsMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { StreamChange } from '../commands/commands.ts';
 import type { AppendConditions, AppendOp } from '../commands/key-commands.ts';

@@ -11,8 +11,9 @@ import { assert, unreachable } from '../../base/assert.ts';
 import { ascending } from '../../base/byte-order.ts';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { counterMax } from '../../base/limits.ts';
 import type { AppendOpResult, StreamState } from '../../model/data.ts';
-import { batchRecordsMax, counterMax } from '../../model/limits.ts';
+import { batchRecordsMax } from '../../model/limits.ts';
 import type { Index, LogBase } from '../../raft/types.ts';
 import type {
   Append,

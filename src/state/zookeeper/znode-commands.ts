@@ -7,7 +7,6 @@ import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.ts';
 import {
   bytes,
   flag,
-  leaseId,
   list,
   maybe,
   optional,
@@ -19,7 +18,9 @@ import {
   union,
 } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import { commandBytesMax, txnOpsMax } from '../../model/limits.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { leaseId } from '../../model/lease-formats.ts';
+import { txnOpsMax } from '../../model/limits.ts';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
 import { caller } from '../commands/auth-commands.ts';
 import { quotaPath } from './znode-path.ts';

@@ -5,10 +5,10 @@
  * StateRowError.
  */
 
+import { containerSetting } from '../../base/limits.ts';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import { oneLine } from '../../base/text/one-line.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
-import { containerSetting } from '../../model/limits.ts';
 import { type Rows, rowsIn } from '../rows/rows.ts';
 import { StateRowError } from '../snapshots/state-rows.ts';
 import { isQuotaTooDeep, measureUsage } from './quotas.ts';

@@ -3,17 +3,10 @@
  * A tree that was never used has no rows.
  */
 
-import {
-  leaseId,
-  list,
-  maybe,
-  record,
-  type UnionOf,
-  u32,
-  u64,
-} from '../../base/encoding/format.ts';
+import { list, maybe, record, type UnionOf, u32, u64 } from '../../base/encoding/format.ts';
+import { commandBytesMax } from '../../base/limits.ts';
+import { leaseId } from '../../model/lease-formats.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
-import { commandBytesMax } from '../../model/limits.ts';
 import type { RowTable } from '../command-format.ts';
 import { type Caller, caller } from '../commands/auth-commands.ts';
 import { blob, type Identity, identities } from './znode-commands.ts';

@@ -9,8 +9,8 @@
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
-import { commandBytesMax } from '../../model/limits.ts';
 import type { Entry, EntryKind } from '../../raft/types.ts';
 import { configurationFromJson, configurationToJson } from './configuration-codec.ts';
 

@@ -4,9 +4,9 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import type { Log } from '../../base/log.ts';
 import type { Meters } from '../../base/metrics/meters.ts';
-import { commandBytesMax } from '../../model/limits.ts';
 import type { Checksum, Disk, DiskError } from '../disk/disk.ts';
 import { segmentBytesMaxDefault } from './log-store.ts';
 

@@ -12,7 +12,7 @@
 
 import { assert } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
-import { frameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.ts';
 import { encodeEntries } from '../codecs/entry-codec.ts';
 import type { DiskError, DiskFile } from '../disk/disk.ts';

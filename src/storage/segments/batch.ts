@@ -17,7 +17,7 @@ import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { encode, type Format, record, u32, u64, type ValueOf } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import { frameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.ts';
 import { decodeEntries } from '../codecs/entry-codec.ts';
 import { baseFormat } from '../codecs/snapshot-codec.ts';

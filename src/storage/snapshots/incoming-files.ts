@@ -13,7 +13,7 @@ import * as v from 'valibot';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import { pageBytes } from '../../base/encoding/packed-pages.ts';
 import { counter, label, type Schema } from '../../base/encoding/schemas.ts';
-import { frameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
 import type { Entry, Index } from '../../raft/types.ts';
 import { logBase } from '../codecs/configuration-codec.ts';
 import {

@@ -3,7 +3,7 @@
  */
 
 import type { Address } from '../../base/encoding/addresses.ts';
-import { frameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
 import { envelopeBytesMax } from '../../serving/messages/envelope-codec.ts';
 import type { NetworkSecret } from '../network/network-secret.ts';
 import { type Admission, anyAccount } from '../port/admission.ts';

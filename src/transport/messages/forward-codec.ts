@@ -7,7 +7,7 @@ import type { Payload } from '../../base/encoding/byte-parts.ts';
 import { type Format, record, rest, type UnionOf, u64, union } from '../../base/encoding/format.ts';
 import { error } from '../../base/encoding/rejection-format.ts';
 import { withinSize } from '../../base/encoding/schemas.ts';
-import { commandBytesMax, frameBytesMax } from '../../model/limits.ts';
+import { commandBytesMax, frameBytesMax } from '../../base/limits.ts';
 import { reply } from '../../state/reply-format.ts';
 import { frameCodec } from './frame-codec.ts';
 

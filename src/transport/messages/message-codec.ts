@@ -10,7 +10,7 @@ import type { ByteReader } from '../../base/encoding/byte-reader.ts';
 import type { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { flag, record, u64, union } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import { frameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
 import type { Append, Message } from '../../raft/messages.ts';
 import type { Entry } from '../../raft/types.ts';
 import { decodeEntries, encodeEntry, entryHeaderBytes } from '../../storage/codecs/entry-codec.ts';

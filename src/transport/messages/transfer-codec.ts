@@ -27,7 +27,7 @@ import {
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import { line } from '../../base/encoding/rejection-format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
-import { frameBytesMax } from '../../model/limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
 import type { Entry } from '../../raft/types.ts';
 import { decodeEntries, encodeEntry } from '../../storage/codecs/entry-codec.ts';
 import {

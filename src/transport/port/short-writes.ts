@@ -5,7 +5,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { clientWriteBytesMax } from '../../model/limits.ts';
+import { clientWriteBytesMax } from '../../base/limits.ts';
 
 type WriteAll = NonNullable<Socket['_writev']>;
 type Chunks = Parameters<WriteAll>[0];

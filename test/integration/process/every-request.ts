@@ -11,9 +11,10 @@ import type { Api, Backend } from '../../../src/api/common/api.ts';
 import { etcdApi } from '../../../src/api/etcd/etcd-api.ts';
 import type { Method } from '../../../src/api/grpc/methods.ts';
 import { quorateApi } from '../../../src/api/quorate/quorate-api.ts';
+import { commandBytesMax } from '../../../src/base/limits.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { nodeClock as clock } from '../../../src/base/node-clock.ts';
-import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/model/limits.ts';
+import { batchRecordsMax, keyBytesMax } from '../../../src/model/limits.ts';
 import { decode } from '../../../src/wire/protobuf.ts';
 import { sample } from '../../soak.ts';
 import {

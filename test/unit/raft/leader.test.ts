@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax } from '../../../src/model/limits.ts';
+import { commandBytesMax } from '../../../src/base/limits.ts';
 import type { RaftCore } from '../../../src/raft/core.ts';
 import type { Effect } from '../../../src/raft/effects.ts';
 import type { AppendReply, Message } from '../../../src/raft/messages.ts';

@@ -5,8 +5,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AssertionError } from '../../../src/base/assert.ts';
+import { commandBytesMax } from '../../../src/base/limits.ts';
 import { Rng } from '../../../src/base/rng.ts';
-import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/model/limits.ts';
+import { batchRecordsMax, keyBytesMax } from '../../../src/model/limits.ts';
 import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command } from '../../../src/state/commands/commands.ts';

@@ -12,7 +12,8 @@
 import { assert } from '../../../base/assert.ts';
 import { Queue } from '../../../base/collections/queue.ts';
 import { type ErrorInfo, queuedTooLong } from '../../../base/errors.ts';
-import { loginBytesMax, readMillisMax } from '../../../model/limits.ts';
+import { readMillisMax } from '../../../base/limits.ts';
+import { loginBytesMax } from '../../../model/limits.ts';
 import { withPriority } from '../../../proto/client/priority.ts';
 import * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
 import {

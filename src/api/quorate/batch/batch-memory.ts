@@ -7,7 +7,8 @@
 
 import { Queue } from '../../../base/collections/queue.ts';
 import { trimBuffer } from '../../../base/encoding/join-bytes.ts';
-import { commandBytesMax, queueShareMax } from '../../../model/limits.ts';
+import { commandBytesMax } from '../../../base/limits.ts';
+import { queueShareMax } from '../../../model/limits.ts';
 import type { BatchCall } from '../../../proto/generated/quorate/v1/quorate.ts';
 import { type Account, Reservation } from '../../admission/client-memory.ts';
 import type { CallKind } from './batched-call.ts';

@@ -7,9 +7,10 @@
 
 import type { BaseDeps } from '../../../base/base-deps.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { frameBytesMax } from '../../../base/limits.ts';
 import type { Log } from '../../../base/log.ts';
 import { type ByteText, byteText, textBytes } from '../../../base/text/byte-text.ts';
-import { frameBytesMax, keyBytesMax } from '../../../model/limits.ts';
+import { keyBytesMax } from '../../../model/limits.ts';
 import { type GrpcError, GrpcFailure, statusCode } from '../../../proto/grpc/grpc-status.ts';
 import type { ReplicaApi, StateView } from '../../../serving/api.ts';
 import type { Writable } from '../../../wire/protobuf.ts';

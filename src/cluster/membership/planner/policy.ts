@@ -7,8 +7,8 @@
  * fewer than its minimum.
  */
 
+import { containerSetting, keyHistorySetting } from '../../../base/limits.ts';
 import { formatDuration, mebibyte, parseDuration, parseSize } from '../../../base/text/units.ts';
-import { containerSetting, keyHistorySetting } from '../../../model/limits.ts';
 import { votersMax } from './tolerance.ts';
 
 /** The operator's settings for the number of voters, failure handling and the leader's

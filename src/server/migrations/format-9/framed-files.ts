@@ -19,7 +19,7 @@ import { bytes, decode, record, union, type Variants } from '../../../base/encod
 import { packRow } from '../../../base/encoding/packed-rows.ts';
 import { WireError } from '../../../base/encoding/wire-error.ts';
 import { QuorateError } from '../../../base/errors.ts';
-import { frameBytesMax } from '../../../model/limits.ts';
+import { frameBytesMax } from '../../../base/limits.ts';
 import { rowFormats } from '../../../state/formats.ts';
 import { StateChunks } from '../../../state/snapshots/state-codec.ts';
 import type { StateRow } from '../../../state/snapshots/state-rows.ts';

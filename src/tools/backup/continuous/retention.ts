@@ -4,7 +4,7 @@
  * Invariant: the last full backup before the retention period stays, and all files after it.
  */
 
-import { futureBackupMillisMax } from '../../../model/limits.ts';
+import { futureBackupMillisMax } from '../../../base/limits.ts';
 import type { BackupFolder, LogPoint } from './backup-folder.ts';
 
 /** How often full backups are taken, and how long they are kept. */

@@ -13,8 +13,8 @@
 import { EventEmitter, once } from 'node:events';
 import { Backoff } from '../../../base/backoff.ts';
 import { hasCode, QuorateError } from '../../../base/errors.ts';
+import { futureBackupMillisMax } from '../../../base/limits.ts';
 import { mebibyte } from '../../../base/text/units.ts';
-import { futureBackupMillisMax } from '../../../model/limits.ts';
 import type { Entry, Index } from '../../../raft/types.ts';
 import type { AgentReport } from '../../../server/backup/commands.ts';
 import type { LogRead } from '../../../serving/api.ts';

@@ -20,9 +20,10 @@ import {
 import { authBucketNames, authRowsOf } from '../../../api/etcd/files/etcd-users.ts';
 import { WireError } from '../../../base/encoding/wire-error.ts';
 import { invalidInput, QuorateError } from '../../../base/errors.ts';
+import { commandBytesMax } from '../../../base/limits.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { leaseIdOf64 } from '../../../model/lease-id.ts';
-import { commandBytesMax, keyBytesMax } from '../../../model/limits.ts';
+import { keyBytesMax } from '../../../model/limits.ts';
 import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.ts';
 import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.ts';
 import { MachineImporting } from '../../../state/importing.ts';

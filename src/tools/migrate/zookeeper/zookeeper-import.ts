@@ -9,9 +9,9 @@
 import { existsSync } from 'node:fs';
 import { WireError } from '../../../base/encoding/wire-error.ts';
 import { hasCode, invalidInput, QuorateError } from '../../../base/errors.ts';
+import { commandBytesMax } from '../../../base/limits.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import type { LeaseId } from '../../../model/lease-id.ts';
-import { commandBytesMax } from '../../../model/limits.ts';
 import { MachineImporting } from '../../../state/importing.ts';
 import type { Machine } from '../../../state/machine.ts';
 import { floorAt, numbersBehind } from '../../../state/new-cluster.ts';

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { frameBytesMax } from '../../../../src/base/limits.ts';
 import { Rng } from '../../../../src/base/rng.ts';
-import { frameBytesMax } from '../../../../src/model/limits.ts';
 import type { WatchRequest } from '../../../../src/proto/client/client-messages.ts';
 import { WatchResponse } from '../../../../src/proto/generated/quorate/v1/quorate.ts';
 import { Machine } from '../../../../src/state/machine.ts';

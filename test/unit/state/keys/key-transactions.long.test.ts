@@ -6,8 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { commandBytesMax } from '../../../../src/base/limits.ts';
 import type { RangeResult } from '../../../../src/model/data.ts';
-import { commandBytesMax, keyBytesMax, txnOpsMax } from '../../../../src/model/limits.ts';
+import { keyBytesMax, txnOpsMax } from '../../../../src/model/limits.ts';
 import type { KeyCommand, KeyOp } from '../../../../src/state/commands/key-commands.ts';
 import { Rows } from '../../../../src/state/rows/rows.ts';
 import { Bench, outcome, text } from '../../../support/state/fixtures.ts';

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { containerSetting } from '../../../../src/base/limits.ts';
 import type { LeaseId } from '../../../../src/model/lease-id.ts';
-import { containerSetting } from '../../../../src/model/limits.ts';
 import { weightOf } from '../../../../src/state/formats.ts';
 import { MachineRestoring } from '../../../../src/state/restoring.ts';
 import type { Rows } from '../../../../src/state/rows/rows.ts';

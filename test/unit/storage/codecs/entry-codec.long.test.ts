@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { WireError } from '../../../../src/base/encoding/wire-error.ts';
+import { commandBytesMax } from '../../../../src/base/limits.ts';
 import { Rng } from '../../../../src/base/rng.ts';
-import { commandBytesMax } from '../../../../src/model/limits.ts';
 import type { Configuration, Entry, EntryKind } from '../../../../src/raft/types.ts';
 import {
   configurationFromJson,

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax } from '../../../../src/model/limits.ts';
+import { commandBytesMax } from '../../../../src/base/limits.ts';
 import type { Entry } from '../../../../src/raft/types.ts';
 import { MemoryDisk } from '../../../support/storage/memory-disk.ts';
 import {

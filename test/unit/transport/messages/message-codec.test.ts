@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax, frameBytesMax } from '../../../../src/model/limits.ts';
+import { commandBytesMax, frameBytesMax } from '../../../../src/base/limits.ts';
 import type { Append, Message } from '../../../../src/raft/messages.ts';
 import type { Entry } from '../../../../src/raft/types.ts';
 import {

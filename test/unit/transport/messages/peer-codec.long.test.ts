@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
-import { commandBytesMax } from '../../../../src/model/limits.ts';
+import { commandBytesMax } from '../../../../src/base/limits.ts';
 import { Control } from '../../../../src/proto/generated/quorate/peer/v1/peer.ts';
 import {
   controlBytesMax,

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { Writable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { clientWriteBytesMax } from '../../../../src/model/limits.ts';
+import { clientWriteBytesMax } from '../../../../src/base/limits.ts';
 import { keepWritesShort } from '../../../../src/transport/port/short-writes.ts';
 
 /** Records its writes. Like a socket, it takes strings as they are. */
