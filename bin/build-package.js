@@ -19,7 +19,7 @@ import {
 } from './bundle.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
-const adapter = 'client/socket-io/adapter';
+const adapter = 'addons/socket-io/adapter';
 /** The library starts this file by its name, which is therefore that of the source. */
 const threadMain = 'embedded-server-main';
 const compiler = 'node_modules/typescript-native/bin/tsc';

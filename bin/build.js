@@ -32,7 +32,9 @@ fs.utimesSync('dist/outputs.json', begun, begun);
 function compileModules() {
   const paths = fs
     .readdirSync('src', { recursive: true })
-    .filter((path) => path.endsWith('.ts') && !/^(?:console.page|proto.generated.json)/.test(path));
+    .filter(
+      (path) => path.endsWith('.ts') && !/^(?:addons.console.page|proto.generated.json)/.test(path),
+    );
   const entryPoints = paths.map((path) => `src/${path}`);
   const plugins = [{ name: 'extensions', setup: importCompiledFiles }];
   return build({ ...compiling, entryPoints, outdir: 'dist', outbase: 'src', plugins });
@@ -49,7 +51,7 @@ function importCompiledFiles({ onLoad }) {
 async function bundleConsole() {
   const { outputFiles, metafile } = await build({
     entryPoints: ['main.tsx', 'style.css', 'index.html', 'icon.svg'].map(
-      (f) => `src/console/page/${f}`,
+      (f) => `src/addons/console/page/${f}`,
     ),
     loader: { '.html': 'copy', '.svg': 'copy' },
     outdir: 'dist/console',

@@ -115,7 +115,8 @@ function keepTogether({ onLoad, onResolve }, entryPoint) {
   onResolve({ filter: /^\./ }, ({ path, kind, importer, resolveDir }) => {
     const from = relative('.', importer);
     if (kind !== 'dynamic-import' || !from.startsWith('dist')) return undefined;
-    const namespace = /^dist.cli.(?!etcd|server)/.test(from) ? 'with-client' : 'with-entry';
+    const isOfClient = /^dist.(?:addons.\w+.)?cli.(?!etcd|mirror|server)/.test(from);
+    const namespace = isOfClient ? 'with-client' : 'with-entry';
     return { path: relative('.', resolve(resolveDir, path)).replaceAll(sep, '/'), namespace };
   });
   const reached = { 'with-entry': '', 'with-client': "import './dist/client/connect.js';" };

@@ -6,6 +6,10 @@
 // Without this reference, a program that lacks the types of Node would not know `AsyncDisposable`.
 /// <reference lib="esnext.disposable" preserve="true" />
 
+export type * from './addons/entities/entity-shapes.ts';
+export type * from './addons/entities/entity-view-shapes.ts';
+export type * from './addons/machines/machine-shapes.ts';
+export type * from './addons/shards/shard-shapes.ts';
 export {
   type ErrorCode,
   type ErrorDetails,
@@ -20,14 +24,10 @@ export type { Client } from './client/client.ts';
 export { connect } from './client/connect.ts';
 export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from './client/options.ts';
 export type * from './client/types/calls.ts';
-export type * from './client/types/entity-shapes.ts';
-export type * from './client/types/entity-view-shapes.ts';
 export type * from './client/types/fleet-shapes.ts';
 export type * from './client/types/group-shapes.ts';
 export type * from './client/types/key-shapes.ts';
-export type * from './client/types/machine-shapes.ts';
 export type * from './client/types/member-shapes.ts';
-export type * from './client/types/shard-shapes.ts';
 export type * from './client/types/top-shapes.ts';
 export { asJson, asText } from './client/values.ts';
 export type {

@@ -6,11 +6,11 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
+import { etcdVersionText, withTwoDashes } from '../addons/etcd/cli/etcd.ts';
 import { outputFlushed, warn } from './common/context.ts';
 import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.ts';
 import { endSignals, exitCodeFor } from './common/signals.ts';
 import { runCommandLine } from './common/usage.ts';
-import { etcdVersionText, withTwoDashes } from './etcd/etcd.ts';
 import { buildProgram } from './program.ts';
 import { originalArguments } from './text/argument-bytes.ts';
 

@@ -4,6 +4,10 @@
  */
 
 import { Command } from 'commander';
+import { entities } from '../addons/entities/cli/entity-commands.ts';
+import { etcd } from '../addons/etcd/cli/etcd.ts';
+import { mirror } from '../addons/etcd/cli/mirror-command.ts';
+import { zk } from '../addons/zookeeper/cli/znode-commands.ts';
 import { programVersion } from '../server/program-version.ts';
 import { snapshot } from './backup/snapshot.ts';
 import { clusterCommands, consoleLink } from './cluster/cluster-commands.ts';
@@ -16,9 +20,6 @@ import type { ShellSide } from './common/context.ts';
 import type { Ending } from './common/error-text.ts';
 import { globalParameters } from './common/global-options.ts';
 import { validatePaths } from './common/usage.ts';
-import { entities } from './entities/entity-commands.ts';
-import { etcd } from './etcd/etcd.ts';
-import { mirror } from './etcd/mirror-command.ts';
 import { exportKeys } from './keys/export.ts';
 import { importKeys } from './keys/import.ts';
 import { keyCommands } from './keys/key-commands.ts';
@@ -35,7 +36,6 @@ import { stream } from './streams/stream-commands.ts';
 import { work } from './streams/work.ts';
 import { cert } from './users/cert.ts';
 import { userCommands } from './users/user-commands.ts';
-import { zk } from './zookeeper/znode-commands.ts';
 
 const otherHeading = 'Other commands';
 

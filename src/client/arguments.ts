@@ -5,6 +5,15 @@
  */
 
 import * as v from 'valibot';
+import type {
+  EntitiesOptions,
+  EntityCallOptions,
+  EntityMethods,
+  SendOptions,
+} from '../addons/entities/entity-shapes.ts';
+import type { ListEntitiesOptions } from '../addons/entities/entity-view-shapes.ts';
+import type { MachineOptions, SubmitOptions } from '../addons/machines/machine-shapes.ts';
+import type { ShardHandler, ShardsOptions } from '../addons/shards/shard-shapes.ts';
 import {
   callback,
   count,
@@ -87,13 +96,6 @@ import type {
   WhileLockedOptions,
 } from './types/calls.ts';
 import type {
-  EntitiesOptions,
-  EntityCallOptions,
-  EntityMethods,
-  SendOptions,
-} from './types/entity-shapes.ts';
-import type { ListEntitiesOptions } from './types/entity-view-shapes.ts';
-import type {
   ConsumeOptions,
   DeadLetterOptions,
   JobHandler,
@@ -111,9 +113,7 @@ import type {
   TransactionOptions,
   WatchOptions,
 } from './types/key-shapes.ts';
-import type { MachineOptions, SubmitOptions } from './types/machine-shapes.ts';
 import type { WatchMembersOptions } from './types/member-shapes.ts';
-import type { ShardHandler, ShardsOptions } from './types/shard-shapes.ts';
 import type { DisconnectOptions, TopOptions } from './types/top-shapes.ts';
 
 /** Longest text of a membership policy, bytes. */

@@ -4,10 +4,11 @@
  * answered. The calls are in calls/*-calls.ts, one class for each group.
  */
 
+import { EntityCalls } from '../addons/entities/library-part.ts';
+import { ReplicatedState } from '../addons/machines/replicated-state.ts';
 import { QuorateError } from '../base/errors.ts';
 import { Caller } from './calls/caller.ts';
 import { DeadLetterCalls } from './calls/dead-letter-calls.ts';
-import { EntityCalls } from './calls/entity-calls.ts';
 import { FenceOrigins } from './calls/fence-origins.ts';
 import { FleetCalls, type Running } from './calls/fleet-calls.ts';
 import { Consumers, GroupCalls } from './calls/group-calls.ts';
@@ -20,7 +21,6 @@ import { OperatorCalls } from './calls/operator-calls.ts';
 import { renew } from './calls/renewals.ts';
 import { StreamCalls } from './calls/stream-calls.ts';
 import type { ClientCore } from './core.ts';
-import { ReplicatedState } from './machine/replicated-state.ts';
 import type { Fleet } from './types/fleet-shapes.ts';
 
 /** The public methods of a class. */

@@ -1,6 +1,6 @@
 /**
  * The names of a set of entities that the library writes, and that servers read to check
- * permissions. client/entities/names.ts has the other keys.
+ * permissions. addons/entities/names.ts has the other keys.
  *
  *     entities/SET//               the prefix of its keys, and the topic of its hosts
  *     entities/SET//call/METHOD    the topic for callers that may call only some methods

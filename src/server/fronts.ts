@@ -6,10 +6,16 @@
 import { mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { BackupFile, SaveBackup } from '../addons/console/backend/backups.ts';
+import { ConsoleFront, type ConsoleFrontDeps } from '../addons/console/backend/console-front.ts';
+import type { PageFile } from '../addons/console/backend/responses.ts';
+import type { Timeline } from '../addons/console/backend/timeline.ts';
+import { ConsoleLibrary } from '../addons/console/console-library.ts';
+import type { StoreFile } from '../addons/etcd/front/etcd-context.ts';
+import { adminServerOf, createZooKeeperFront } from '../addons/zookeeper/server-part.ts';
 import { ClientMemory } from '../api/admission/client-memory.ts';
 import { Audit } from '../api/auth/audit.ts';
 import type { Front } from '../api/common/front.ts';
-import type { StoreFile } from '../api/etcd/etcd-context.ts';
 import { GrpcFront } from '../api/http/grpc-front.ts';
 import { HttpFront } from '../api/metrics/http-front.ts';
 import { batchDefaults } from '../api/quorate/batch/batch-connections.ts';
@@ -18,20 +24,14 @@ import type { Meters } from '../base/metrics/meters.ts';
 import type { Usage } from '../base/metrics/usage.ts';
 import { nodeClock } from '../base/node-clock.ts';
 import type { LocalServer } from '../client/options.ts';
-import type { BackupFile, SaveBackup } from '../console/backend/backups.ts';
-import { ConsoleFront, type ConsoleFrontDeps } from '../console/backend/console-front.ts';
-import type { PageFile } from '../console/backend/responses.ts';
-import type { Timeline } from '../console/backend/timeline.ts';
 import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
 import { streamsFitting } from '../transport/libp2p/transport-options.ts';
 import { staysOnThisHost } from '../transport/network/socket-path.ts';
 import { nodeLogins } from './auth/node-logins.ts';
 import type { Security } from './auth/security.ts';
-import { ConsoleLibrary } from './console-library.ts';
 import type { ServerConfig } from './settings/config.ts';
 import { apisOf, hostNamesOf, metricsTlsOf, usesTls } from './settings/http-settings.ts';
 import { memoryBudget, memoryUsages } from './settings/memory-budget.ts';
-import { adminServerOf, createZooKeeperFront } from './settings/zookeeper-settings.ts';
 
 export interface FrontsDeps {
   readonly log: Log;
@@ -126,7 +126,7 @@ let files: ReadonlyMap<string, PageFile> | null = null;
 
 /** The files of the web console, by path. They are loaded when a browser first asks. */
 async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
-  const { consoleFiles } = await import('./console-files.ts');
+  const { consoleFiles } = await import('../addons/console/console-files.ts');
   files ??= new Map(
     Object.entries(consoleFiles()).map(([path, file]) => [
       path,

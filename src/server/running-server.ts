@@ -5,8 +5,8 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { EtcdUpkeep } from '../api/etcd/etcd-upkeep.ts';
-import { validateNewcomer } from '../api/etcd/listed-members.ts';
+import { EtcdUpkeep } from '../addons/etcd/front/etcd-upkeep.ts';
+import { validateNewcomer } from '../addons/etcd/front/listed-members.ts';
 import { readInTurns } from '../api/http/socket-reads.ts';
 import { serveStream } from '../api/quorate/batch/local-transport.ts';
 import { type Address, hostOf, portOf } from '../base/encoding/addresses.ts';

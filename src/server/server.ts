@@ -3,12 +3,12 @@
  * and gives them to each of its runs (running-server.ts).
  */
 
+import { Timeline } from '../addons/console/backend/timeline.ts';
 import { QuorateError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { Meters } from '../base/metrics/meters.ts';
 import { backgroundClock, nodeClock } from '../base/node-clock.ts';
 import type { Fleet } from '../client/types/fleet-shapes.ts';
-import { Timeline } from '../console/backend/timeline.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import { guarded } from '../replica/checkpoints/guarded-store.ts';
 import { checkSystem } from '../storage/disk/node-disk.ts';

@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { ZooKeeperClient } from '../../src/addons/zookeeper/migrate/zookeeper-client.ts';
 import { utf8Bytes } from '../../src/base/text/utf8.ts';
 import type { Lock } from '../../src/client/calls/lock-calls.ts';
 import type { Client } from '../../src/client/client.ts';
 import type { ConsumeOptions } from '../../src/client/types/group-shapes.ts';
-import { ZooKeeperClient } from '../../src/tools/migrate/zookeeper/zookeeper-client.ts';
 
 /** One operation whose cost is measured. */
 export interface Operation {

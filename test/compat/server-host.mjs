@@ -4,8 +4,8 @@
  */
 
 import { createServer } from '../../dist/program/index.js';
-import { translateEtcdFlags } from '../../dist/tools/migrate/etcd/etcd-flags.js';
-import { EtcdSettings } from '../../dist/tools/migrate/etcd/etcd-settings.js';
+import { translateEtcdFlags } from '../../dist/addons/etcd/migrate/etcd-flags.js';
+import { EtcdSettings } from '../../dist/addons/etcd/migrate/etcd-settings.js';
 
 const print = (fields, event) => console.error(event, JSON.stringify(fields));
 const log = { error: print, warn: print, info() {}, debug() {} };

@@ -5,10 +5,10 @@
 
 import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
+import { calls } from '../../src/addons/console/backend/console-front.ts';
 import type { Backend } from '../../src/api/common/api.ts';
 import type { Method } from '../../src/api/grpc/methods.ts';
 import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.ts';
-import { calls } from '../../src/console/backend/console-front.ts';
 import { descriptors } from '../../src/proto/descriptors.ts';
 import type { ServerConfig } from '../../src/server/settings/config.ts';
 import { apisOf } from '../../src/server/settings/http-settings.ts';

@@ -4,7 +4,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { EntityContext } from '../../src/client/types/entity-shapes.ts';
+import type { EntityContext } from '../../src/addons/entities/entity-shapes.ts';
 import type { Cluster } from './cluster.ts';
 
 /** Makes one request. Requests that are outstanding together have different numbers. */

@@ -237,7 +237,7 @@ export const backupMutants: readonly Mutant[] = [
   // Imports and exports
   {
     name: 'imported-log-with-a-gap',
-    file: 'src/tools/migrate/zookeeper/zookeeper-import.ts',
+    file: 'src/addons/zookeeper/migrate/zookeeper-import.ts',
     from: 'zxid !== last + 1 && !beginsEpoch',
     to: 'false',
     killer: {
@@ -248,7 +248,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'migrated-over-a-client-that-has-switched',
-    file: 'src/tools/migrate/etcd/mirror-target.ts',
+    file: 'src/addons/etcd/migrate/mirror-target.ts',
     from: '      if: batch.map(({ key }) => ({ keys: key, modRevision })),\n',
     to: '',
     killer: {
@@ -259,7 +259,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'snapshot-values-overwritten',
-    file: 'src/api/etcd/files/etcd-storage.ts',
+    file: 'src/addons/etcd/files/etcd-storage.ts',
     from: '  const buckets = yield* bucketsOf',
     to: '  keys.done();\n  const buckets = yield* bucketsOf',
     killer: {

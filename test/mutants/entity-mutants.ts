@@ -6,8 +6,8 @@
 import type { Mutant } from './mutant.ts';
 
 const killer = { file: 'sim/scenarios/entity-worlds.long.test.ts', test: 'money is kept' };
-const controls = 'unit/client/entities/controls.test.ts';
-const folder = 'src/client/entities';
+const controls = 'unit/addons/entities/controls.test.ts';
+const folder = 'src/addons/entities';
 
 export const entityMutants: readonly Mutant[] = [
   {
@@ -15,7 +15,7 @@ export const entityMutants: readonly Mutant[] = [
     file: `${folder}/inbox.ts`,
     from: 'retryAt: at, trace }',
     to: 'retryAt: at }',
-    killer: { file: 'unit/client/entities/telemetry.test.ts', test: 'one trace has a call' },
+    killer: { file: 'unit/addons/entities/telemetry.test.ts', test: 'one trace has a call' },
     why: 'a send that has failed once leaves the trace of its sender',
   },
   {
@@ -112,7 +112,7 @@ export const entityMutants: readonly Mutant[] = [
     from: 'return { changes: [], conditions };',
     to: 'return { changes: [], conditions: [] };',
     // The worlds rarely let a method throw just when a callee has lost its shard.
-    killer: { file: 'unit/client/entities/transactions.test.ts', test: 'an error is not told' },
+    killer: { file: 'unit/addons/entities/transactions.test.ts', test: 'an error is not told' },
     why: 'a method throws because of a state that an acknowledged call has replaced',
   },
   {

@@ -7,7 +7,7 @@ import type { Mutant } from './mutant.ts';
 export const etcdMutants: readonly Mutant[] = [
   {
     name: 'etcd-one-revision-for-two-writes',
-    file: 'src/api/etcd/kv-service.ts',
+    file: 'src/addons/etcd/front/kv-service.ts',
     from: 'putResponse(context.header(result.revision)',
     to: 'putResponse(context.header()',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -23,7 +23,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-timeout-reported-as-no-leader',
-    file: 'src/api/etcd/etcd-errors.ts',
+    file: 'src/addons/etcd/front/etcd-errors.ts',
     from: 'TIMEOUT: etcdErrors.timedOut,',
     to: 'TIMEOUT: etcdErrors.noLeader,',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -31,7 +31,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-term-lost-with-the-leader',
-    file: 'src/api/etcd/etcd-context.ts',
+    file: 'src/addons/etcd/front/etcd-context.ts',
     from: 'raft_term: term }',
     to: 'raft_term: this.replica.leaderless() === null ? term : 0 }',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -55,7 +55,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-range-without-barrier',
-    file: 'src/api/etcd/kv-service.ts',
+    file: 'src/addons/etcd/front/kv-service.ts',
     from: 'return serializable && ',
     to: 'return ',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -63,15 +63,18 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'range-stream-without-barrier',
-    file: 'src/api/etcd/kv-service.ts',
+    file: 'src/addons/etcd/front/kv-service.ts',
     from: 'consistency = consistencyOf(request.serializable,',
     to: 'consistency = consistencyOf(true,',
-    killer: { file: 'unit/api/etcd/long-ranges.test.ts', test: 'a stream shows one revision' },
+    killer: {
+      file: 'unit/addons/etcd/front/long-ranges.test.ts',
+      test: 'a stream shows one revision',
+    },
     why: 'a list misses a write that was acknowledged before',
   },
   {
     name: 'range-cut-short',
-    file: 'src/api/etcd/whole-ranges.ts',
+    file: 'src/addons/etcd/front/whole-ranges.ts',
     from: 'return result.more && keyCountOf',
     to: 'return !result.more && op.limit < 0 && keyCountOf',
     killer: { file: 'integration/etcd/etcd-front.test.ts', test: 'a range of any size' },
@@ -79,7 +82,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'pages-of-several-revisions',
-    file: 'src/api/etcd/kv-service.ts',
+    file: 'src/addons/etcd/front/kv-service.ts',
     from: 'revision: op.revision || revision',
     to: 'revision: op.revision',
     killer: { file: 'integration/etcd/etcd-front.test.ts', test: 'a range of any size' },
@@ -87,15 +90,15 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-snapshot-behind',
-    file: 'src/api/etcd/maintenance-service.ts',
+    file: 'src/addons/etcd/front/maintenance-service.ts',
     from: '=== null) context.whenCurrent(call, send);',
     to: '=== null) send();',
-    killer: { file: 'unit/api/etcd/snapshot-start.test.ts', test: 'it catches up first' },
+    killer: { file: 'unit/addons/etcd/front/snapshot-start.test.ts', test: 'it catches up first' },
     why: 'a snapshot lacks a write that its server has answered',
   },
   {
     name: 'etcd-watch-skips-a-revision',
-    file: 'src/api/etcd/watch-service.ts',
+    file: 'src/addons/etcd/front/watch-service.ts',
     from: 'counter(request.start_revision) || revision + 1',
     to: '(counter(request.start_revision) || revision) + 1',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -103,7 +106,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-progress-passes-a-slow-watch',
-    file: 'src/api/etcd/watch-service.ts',
+    file: 'src/addons/etcd/front/watch-service.ts',
     from: '!behind.has(id) && ',
     to: '',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -111,11 +114,11 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'fragments-of-two-watches',
-    file: 'src/api/etcd/watch-service.ts',
+    file: 'src/addons/etcd/front/watch-service.ts',
     from: 'if (this.#responses.mustDefer(id)) return false;',
     to: '',
     killer: {
-      file: 'unit/api/etcd/watch-limits.test.ts',
+      file: 'unit/addons/etcd/front/watch-limits.test.ts',
       test: 'get their fragments one after the other',
     },
     why: "fragments of two watches are mixed, and Go's client drops events",
@@ -130,7 +133,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-renewal-promises-too-much',
-    file: 'src/api/etcd/lease-service.ts',
+    file: 'src/addons/etcd/front/lease-service.ts',
     from: 'TTL: Math.floor(ttlMillis / 1000) }',
     to: 'TTL: Math.floor(ttlMillis / 1000) * 9 }',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },

@@ -12,7 +12,7 @@ const hardNetworks = { file: 'sim/scenarios/hard-networks.long.test.ts', test: '
 export const fleetMutants: readonly Mutant[] = [
   {
     name: 'shard-freed-under-its-handler',
-    file: 'src/client/shards/shard-run.ts',
+    file: 'src/addons/shards/shard-run.ts',
     from: 'await waitAtMost(clock, stopMillis, working);',
     to: 'hasReturned = true;',
     killer,
@@ -20,7 +20,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'repeated-batch-applied-again',
-    file: 'src/client/machine/ledger.ts',
+    file: 'src/addons/machines/ledger.ts',
     from: 'last.number > batch || offset < last.outcomes.length',
     to: 'last.number > batch',
     killer,
@@ -28,7 +28,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'record-after-a-snapshot-skipped',
-    file: 'src/client/machine/replicated-state.ts',
+    file: 'src/addons/machines/replicated-state.ts',
     from: 'from: head.seq + 1,',
     to: 'from: head.seq + (head.seq > 0 ? 2 : 1),',
     killer,
@@ -36,19 +36,19 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'trimmed-snapshot-published',
-    file: 'src/client/machine/snapshots.ts',
+    file: 'src/addons/machines/snapshots.ts',
     from: "key: 'head', expectSeq: { lastOfKey: at }",
     to: "key: 'head'",
-    killer: { file: 'unit/client/machine/machine.test.ts', test: 'of two snapshots that begin' },
+    killer: { file: 'unit/addons/machines/machine.test.ts', test: 'of two snapshots that begin' },
     why: 'of two snapshots that are saved at once, the one without its pieces replaces the log',
   },
   {
     name: 'changed-past-accepted',
-    file: 'src/client/machine/checks.ts',
+    file: 'src/addons/machines/checks.ts',
     from: 'if (lead > 0) return;',
     to: 'if (lead >= 0) return;',
     killer: {
-      file: 'unit/client/machine/machine.test.ts',
+      file: 'unit/addons/machines/machine.test.ts',
       test: 'a program that changes the past',
     },
     why: 'a new release computes another state from the old commands, and nobody is told',
@@ -135,7 +135,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'large-event-only-for-own-clients',
-    file: 'src/client/socket-io/link.ts',
+    file: 'src/addons/socket-io/link.ts',
     from: '    assertFits(note);\n',
     to: '',
     killer: { file: 'integration/fleet/socket-io-members.long.test.ts', test: 'or emit throws' },
@@ -143,7 +143,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'member-without-an-adapter-asked',
-    file: 'src/client/socket-io/peers.ts',
+    file: 'src/addons/socket-io/peers.ts',
     from: 'runs, tags[this.#tag] === version)',
     to: 'runs, true)',
     killer: { file: 'integration/fleet/socket-io-members.long.test.ts', test: 'do not wait for' },

@@ -98,7 +98,10 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/state/keys/key-scan.ts',
     from: 'local?.changes && revision === keys.revision',
     to: 'revision < 0',
-    killer: { file: 'unit/api/etcd/whole-ranges.test.ts', test: 'a range shows the writes' },
+    killer: {
+      file: 'unit/addons/etcd/front/whole-ranges.test.ts',
+      test: 'a range shows the writes',
+    },
     why: 'a transaction reads what it has just deleted',
   },
 

@@ -207,10 +207,10 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-peer-port-open',
-    file: 'src/tools/migrate/etcd/etcd-flags.ts',
+    file: 'src/addons/etcd/migrate/etcd-flags.ts',
     from: ' && !demandsCertificates',
     to: '',
-    killer: { file: 'unit/tools/migrate/etcd/etcd-flags.test.ts', test: 'demands certificates' },
+    killer: { file: 'unit/addons/etcd/migrate/etcd-flags.test.ts', test: 'demands certificates' },
     why: 'a client without a certificate gets all data at the port for peers',
   },
   {
@@ -437,7 +437,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-watch-behind-a-revocation',
-    file: 'src/api/etcd/watch-service.ts',
+    file: 'src/addons/etcd/front/watch-service.ts',
     from: 'onAuthChanged(() => this.#recheckPermissions())',
     to: 'onAuthChanged(() => undefined)',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -445,7 +445,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-lost-on-the-way-back',
-    file: 'src/api/etcd/files/etcd-users.ts',
+    file: 'src/addons/etcd/files/etcd-users.ts',
     from: 'tokenKey === null ? 0 : 1',
     to: '0',
     killer: { file: 'integration/migration/users.long.test.ts', test: 'there, and back' },
@@ -466,7 +466,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-zookeeper-stranger-served',
-    file: 'src/api/zookeeper/access.ts',
+    file: 'src/addons/zookeeper/front/access.ts',
     from: 'this.#needsLogin && !beforeLogin.has(operation)',
     to: 'false',
     killer: { file: 'integration/access/tls-logins.long.test.ts', test: 'nothing else does' },
@@ -490,18 +490,18 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'zk-super-by-name',
-    file: 'src/api/zookeeper/authentication.ts',
+    file: 'src/addons/zookeeper/front/authentication.ts',
     from: 'id === this.#deps.superDigest',
     to: "user === this.#deps.superDigest?.split(':')[0]",
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'that it may not read' },
+    killer: { file: 'unit/addons/zookeeper/front/front.test.ts', test: 'that it may not read' },
     why: 'the super user needs no password',
   },
   {
     name: 'zk-sasl-any-password',
-    file: 'src/api/zookeeper/authentication.ts',
+    file: 'src/addons/zookeeper/front/authentication.ts',
     from: "fields.get('response') === responseTo('AUTHENTICATE')",
     to: "fields.has('response')",
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'SASL accepts only' },
+    killer: { file: 'unit/addons/zookeeper/front/front.test.ts', test: 'SASL accepts only' },
     why: 'anyone can be any user of SASL',
   },
   {
@@ -522,7 +522,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-znode-event-unchecked',
-    file: 'src/api/zookeeper/watches.ts',
+    file: 'src/addons/zookeeper/front/watches.ts',
     from: 'isInAcl && watcher.access.mayRead(path)',
     to: 'isInAcl',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -530,7 +530,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-revoked-session-stays',
-    file: 'src/api/zookeeper/connections.ts',
+    file: 'src/addons/zookeeper/front/connections.ts',
     from: 'znodes.isRevoked(one.session)',
     to: 'false',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -549,25 +549,25 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'zk-reads-without-acl',
-    file: 'src/api/zookeeper/reads.ts',
+    file: 'src/addons/zookeeper/front/reads.ts',
     from: 'reader.identities)) return zkError.noAuth;',
     to: 'reader.identities)) return node;',
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'that it may not read' },
+    killer: { file: 'unit/addons/zookeeper/front/front.test.ts', test: 'that it may not read' },
     why: 'anyone can read a znode, whatever its ACL says',
   },
   {
     name: 'zk-events-without-acl',
-    file: 'src/api/zookeeper/watches.ts',
+    file: 'src/addons/zookeeper/front/watches.ts',
     from: 'isInAcl && ',
     to: '',
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'that it may not read' },
+    killer: { file: 'unit/addons/zookeeper/front/front.test.ts', test: 'that it may not read' },
     why: 'a recursive watch shows the names of protected nodes (CVE-2024-23944)',
   },
 
   // The console
   {
     name: 'console-for-any-host',
-    file: 'src/console/backend/console-front.ts',
+    file: 'src/addons/console/backend/console-front.ts',
     from: "if (error !== null) reject('PERMISSION_DENIED', error);",
     to: '',
     killer: {
@@ -578,7 +578,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'console-ignores-secret',
-    file: 'src/console/backend/console-front.ts',
+    file: 'src/addons/console/backend/console-front.ts',
     from: 'if (this.#deps.hasSecret && !hasUsers)',
     to: 'if (false)',
     killer: { file: 'integration/console/access.long.test.ts', test: 'which works once' },
@@ -586,7 +586,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'console-link-without-secret',
-    file: 'src/console/backend/console-front.ts',
+    file: 'src/addons/console/backend/console-front.ts',
     from: 'const token = hasSecret && hasToken ?',
     to: 'const token = true ?',
     killer: { file: 'integration/console/access.long.test.ts', test: 'only root gets in' },
@@ -594,7 +594,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'console-always-writes',
-    file: 'src/console/backend/console-front.ts',
+    file: 'src/addons/console/backend/console-front.ts',
     from: "if (mode !== 'write') reject(",
     to: 'if (false) reject(',
     killer: { file: 'integration/console/access.long.test.ts', test: 'is read-only unless' },
@@ -602,7 +602,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'console-for-any-user',
-    file: 'src/console/backend/console-front.ts',
+    file: 'src/addons/console/backend/console-front.ts',
     from: "principal.denial(() => 'root')",
     to: 'principal.denial(() => [])',
     killer: { file: 'integration/console/access.long.test.ts', test: 'only root gets in' },
@@ -610,7 +610,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'console-keeps-former-session',
-    file: 'src/console/backend/console-front.ts',
+    file: 'src/addons/console/backend/console-front.ts',
     from: 'this.#sessions.redeem((call.client as ConsoleClient).ticket);',
     to: '',
     killer: { file: 'integration/console/access.long.test.ts', test: 'the session of a password' },
@@ -626,7 +626,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-link-for-any-user',
-    file: 'src/console/backend/console-front.ts',
+    file: 'src/addons/console/backend/console-front.ts',
     from: 'hasSecret && hasToken',
     to: 'hasSecret',
     killer: { file: 'integration/access/logins.long.test.ts', test: 'only its user' },
@@ -650,7 +650,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'host-runs-any-method-of-a-topic',
-    file: 'src/client/entities/method-topics.ts',
+    file: 'src/addons/entities/method-topics.ts',
     from: 'one !== methodOfTopic(subtopic)',
     to: 'one === subtopic',
     killer: { file: 'integration/access/entities.long.test.ts', test: 'a message on the topic' },
@@ -658,7 +658,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'limited-caller-holds-an-entity',
-    file: 'src/client/entities/nested.ts',
+    file: 'src/addons/entities/nested.ts',
     from: 'if (task.isLimited) throw mayNotHold(run);',
     to: '',
     killer: { file: 'integration/access/entities.long.test.ts', test: 'by calls or sends' },
@@ -682,7 +682,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'send-runs-another-method-than-its-key',
-    file: 'src/client/entities/sends.ts',
+    file: 'src/addons/entities/sends.ts',
     from: 'row?.method === method',
     to: 'row',
     killer: { file: 'integration/access/entities.long.test.ts', test: 'a key in the inbox' },
@@ -690,7 +690,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'send-runs-in-any-shard',
-    file: 'src/client/entities/inbox.ts',
+    file: 'src/addons/entities/inbox.ts',
     from: 'deps.shardOf(due.id) === shard.number',
     to: 'true',
     killer: { file: 'integration/access/entities.long.test.ts', test: 'a key in the inbox' },

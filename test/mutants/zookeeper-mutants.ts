@@ -7,11 +7,11 @@ import type { Mutant } from './mutant.ts';
 export const zooKeeperMutants: readonly Mutant[] = [
   {
     name: 'sync-does-not-wait',
-    file: 'src/api/zookeeper/connection.ts',
+    file: 'src/addons/zookeeper/front/connection.ts',
     from: '!mustSync && ',
     to: '',
     killer: {
-      file: 'unit/api/zookeeper/front.test.ts',
+      file: 'unit/addons/zookeeper/front/front.test.ts',
       test: 'answers sync and connect only when',
     },
     why: 'a read after sync misses a write',
@@ -45,7 +45,7 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/state/zookeeper/znodes.ts',
     from: 'if (isMoved || hasGap)',
     to: 'if (isMoved)',
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'after a rejected write' },
+    killer: { file: 'unit/addons/zookeeper/front/front.test.ts', test: 'after a rejected write' },
     why: 'a write of a session is applied although an earlier one was lost',
   },
   {
@@ -85,21 +85,21 @@ export const zooKeeperMutants: readonly Mutant[] = [
   },
   {
     name: 'zk-read-overtakes-write',
-    file: 'src/api/zookeeper/connection.ts',
+    file: 'src/addons/zookeeper/front/connection.ts',
     from: "request.kind !== 'write' && this.#open.length === 0",
     to: "request.kind !== 'write'",
     killer: {
-      file: 'unit/api/zookeeper/front.test.ts',
+      file: 'unit/addons/zookeeper/front/front.test.ts',
       test: 'each read sees just the earlier ones',
     },
     why: 'a client does not see its own write',
   },
   {
     name: 'zk-answered-after-timeout',
-    file: 'src/api/zookeeper/connection.ts',
+    file: 'src/addons/zookeeper/front/connection.ts',
     from: "if (now >= this.aliveUntil) return this.close('its session may have expired');",
     to: '',
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'applies no renewals' },
+    killer: { file: 'unit/addons/zookeeper/front/front.test.ts', test: 'applies no renewals' },
     why: 'a server that was paused tells a client that it still holds its lock',
   },
   {
@@ -112,7 +112,7 @@ export const zooKeeperMutants: readonly Mutant[] = [
   },
   {
     name: 'zk-sim-reply-before-event',
-    file: 'src/api/zookeeper/connections.ts',
+    file: 'src/addons/zookeeper/front/connections.ts',
     from: 'this.watches.trigger(event);',
     to: 'this.deps.clock.afterTurn(() => this.watches.trigger(event));',
     killer: {
@@ -123,7 +123,7 @@ export const zooKeeperMutants: readonly Mutant[] = [
   },
   {
     name: 'zk-sim-answered-while-cut-off',
-    file: 'src/api/zookeeper/connections.ts',
+    file: 'src/addons/zookeeper/front/connections.ts',
     from: "if (now >= connection.aliveUntil) connection.close('its session may have expired');",
     to: 'if (connection.timeoutMillis > 0) connection.aliveUntil = now + connection.timeoutMillis;',
     killer: {
@@ -134,7 +134,7 @@ export const zooKeeperMutants: readonly Mutant[] = [
   },
   {
     name: 'zk-sim-reads-do-not-renew',
-    file: 'src/api/zookeeper/connection.ts',
+    file: 'src/addons/zookeeper/front/connection.ts',
     from: "else if (this.#phase === 'serving') this.host.renewals",
     to: "else if (this.#phase === 'serving' && (this.#in.remaining === 8 || this.#open.writes > 0)) this.host.renewals",
     killer: {
@@ -156,7 +156,7 @@ export const zooKeeperMutants: readonly Mutant[] = [
   },
   {
     name: 'zk-sim-missed-event-lost',
-    file: 'src/api/zookeeper/reads.ts',
+    file: 'src/addons/zookeeper/front/reads.ts',
     from: 'node[field] > request.zxid ? type : null',
     to: 'node[field] > request.zxid + 1 ? type : null',
     killer: {

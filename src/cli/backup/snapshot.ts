@@ -3,7 +3,7 @@
  * directory. Verifying and restoring them needs no server, and neither do continuous backups.
  */
 
-import type { EtcdSummary } from '../../api/etcd/files/etcd-file.ts';
+import type { EtcdSummary } from '../../addons/etcd/files/etcd-file.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { sizeText } from '../../base/text/units.ts';
 import type { BackupSummary, Reported } from '../../tools/backup/backup.ts';
@@ -48,7 +48,7 @@ const save = command({
           update(bytes, total);
         };
         if (format === 'quorate') return save(path, reported);
-        const { exportEtcd } = await import('../../tools/migrate/etcd/etcd-export.ts');
+        const { exportEtcd } = await import('../../addons/etcd/migrate/etcd-export.ts');
         return exportEtcd(path, (backup) => save(backup, reported), reported);
       });
     const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
@@ -71,7 +71,7 @@ const verify = command({
   examples: ['snapshot verify monday.backup'],
   async run({ file }, context) {
     const { verifyBackup } = await import('../../tools/backup/backup.ts');
-    const { isEtcdSnapshot, verifyEtcd } = await import('../../tools/migrate/etcd/etcd-import.ts');
+    const { isEtcdSnapshot, verifyEtcd } = await import('../../addons/etcd/migrate/etcd-import.ts');
     const summary = await withInputFile(file, context, (path) =>
       withProgress('verified', async (reported) =>
         isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
@@ -144,7 +144,9 @@ export const snapshot = command({
 async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<RestoreArguments> {
   const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
   const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
-  const { initialCluster, nameOf } = await import('../../tools/migrate/etcd/etcd-cluster-flags.ts');
+  const { initialCluster, nameOf } = await import(
+    '../../addons/etcd/migrate/etcd-cluster-flags.ts'
+  );
   const member = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
   const id = flags.id ?? (member && nameOf(member));
   const data = flags.data ?? dataDir ?? (isEtcd ? `${member}.etcd` : undefined);

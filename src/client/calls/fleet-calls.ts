@@ -3,15 +3,19 @@
  * (../entities, ../shards, ../machine), until it or the client is closed.
  */
 
+import { EntitySet } from '../../addons/entities/entity-set.ts';
+import type {
+  Entities,
+  EntitiesOptions,
+  EntityMethods,
+} from '../../addons/entities/entity-shapes.ts';
+import { SharedSets } from '../../addons/entities/shared-sets.ts';
+import type { MachineOptions, StateMachine } from '../../addons/machines/machine-shapes.ts';
+import { ReplicatedState } from '../../addons/machines/replicated-state.ts';
+import { ShardSet } from '../../addons/shards/shard-set.ts';
+import type { ShardHandler, Shards, ShardsOptions } from '../../addons/shards/shard-shapes.ts';
 import { takes } from '../arguments.ts';
-import { EntitySet } from '../entities/entity-set.ts';
-import { SharedSets } from '../entities/shared-sets.ts';
-import { ReplicatedState } from '../machine/replicated-state.ts';
-import { ShardSet } from '../shards/shard-set.ts';
 import type { FleetDeps } from '../support/fleet.ts';
-import type { Entities, EntitiesOptions, EntityMethods } from '../types/entity-shapes.ts';
-import type { MachineOptions, StateMachine } from '../types/machine-shapes.ts';
-import type { ShardHandler, Shards, ShardsOptions } from '../types/shard-shapes.ts';
 import type { Caller } from './caller.ts';
 
 /** Something that runs in the background. @internal */

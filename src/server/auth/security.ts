@@ -2,6 +2,7 @@
  * Opens the files that protect a server, and reports how it is protected.
  */
 
+import { readSaslUsers } from '../../addons/zookeeper/server-part.ts';
 import { invalidInput } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { backgroundClock, nodeClock } from '../../base/node-clock.ts';
@@ -10,7 +11,6 @@ import type { Certificates } from '../../transport/port/http-access.ts';
 import { exposureWarning, openness, validateExposure } from '../process/exposure.ts';
 import type { ServerConfig } from '../settings/config.ts';
 import { certificatesOf } from '../settings/http-settings.ts';
-import { readSaslUsers } from '../settings/zookeeper-settings.ts';
 import { AuditFile } from './audit-file.ts';
 import { Expiry } from './expiry.ts';
 import { admissionOf } from './local-accounts.ts';

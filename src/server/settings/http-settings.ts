@@ -4,10 +4,10 @@
 
 import { hash, randomInt } from 'node:crypto';
 import { createServer } from 'node:https';
+import { etcdStorage } from '../../addons/etcd/files/etcd-storage.ts';
+import { etcdApi } from '../../addons/etcd/front/etcd-api.ts';
+import type { StoreFile } from '../../addons/etcd/front/etcd-context.ts';
 import type { Api, Backend } from '../../api/common/api.ts';
-import { etcdApi } from '../../api/etcd/etcd-api.ts';
-import type { StoreFile } from '../../api/etcd/etcd-context.ts';
-import { etcdStorage } from '../../api/etcd/files/etcd-storage.ts';
 import type { MetricsTls } from '../../api/metrics/http-front.ts';
 import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.ts';
 import { hostOf } from '../../base/encoding/addresses.ts';

@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot';
-import { addressOf } from '../../api/etcd/listed-members.ts';
+import { addressOf } from '../../addons/etcd/front/listed-members.ts';
 import { isPlain } from '../../base/arguments.ts';
 import { addressesMax } from '../../base/encoding/address-list.ts';
 import {

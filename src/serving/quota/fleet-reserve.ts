@@ -22,7 +22,7 @@ const reserveBytesMin = 4 * mebibyte;
 /** What a key costs beside its name and value, bytes. */
 const keyCost = 64;
 
-/** The layouts are in proto/client/shard-keys.ts and client/entities/names.ts. */
+/** The layouts are in proto/client/shard-keys.ts and addons/entities/names.ts. */
 const bookkeeping = /^shards\/.+\/\/|^entities\/.+?\/\/(?:guard|results)\//;
 const result = /^entities\/.+?\/\/result\//;
 

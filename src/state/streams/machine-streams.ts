@@ -1,5 +1,5 @@
 /**
- * What servers know of the state machines of programs (client/machine/records.ts): the names of
+ * What servers know of the state machines of programs (addons/machines/records.ts): the names of
  * their two streams, and where the newest snapshot begins in each. Source: docs/adr/0022.
  */
 

@@ -12,7 +12,9 @@
 
 import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
-import type { EtcdSummary } from '../../api/etcd/files/etcd-file.ts';
+import type { EtcdSummary } from '../../addons/etcd/files/etcd-file.ts';
+import { BulkRows } from '../../addons/etcd/migrate/bulk-rows.ts';
+import { importEtcd, isEtcdSnapshot } from '../../addons/etcd/migrate/etcd-import.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
 import type { Store } from '../../base/store.ts';
 import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.ts';
@@ -33,8 +35,6 @@ import { bumpedFloor, floorAt, numbersBehind, replacedBy } from '../../state/new
 import { isOfLock } from '../../storage/directory/directory-lock.ts';
 import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.ts';
 import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.ts';
-import { BulkRows } from '../migrate/etcd/bulk-rows.ts';
-import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.ts';
 import { type TemporaryStore, withTemporaryStore } from '../temporary-store.ts';
 import { type BackupSummary, type Reported, readWhole, withMigratedBackup } from './backup.ts';
 import { type FirstState, writeFirstSnapshot } from './first-snapshot.ts';

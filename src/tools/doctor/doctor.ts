@@ -3,6 +3,7 @@
  */
 
 import { existsSync } from 'node:fs';
+import { readSaslUsers } from '../../addons/zookeeper/server-part.ts';
 import { formatAddress } from '../../base/encoding/addresses.ts';
 import { silentLog } from '../../base/log.ts';
 import { sourceMillisMax } from '../../cluster/discovery/seeds.ts';
@@ -11,7 +12,6 @@ import { ServerSecret } from '../../server/secret/server-secret.ts';
 import { type RawConfig, readConfig, type ServerConfig } from '../../server/settings/config.ts';
 import { certificatesOf } from '../../server/settings/http-settings.ts';
 import { seedSources } from '../../server/settings/seed-sources.ts';
-import { readSaslUsers } from '../../server/settings/zookeeper-settings.ts';
 import { type Answer, checkCluster } from './cluster-checks.ts';
 import { checkEngine, checkFormat } from './data-checks.ts';
 import { type Finding, finding } from './finding.ts';

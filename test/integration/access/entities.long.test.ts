@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { namesOf } from '../../../src/addons/entities/names.ts';
+import { type Reply, receiptRequest } from '../../../src/addons/entities/protocol.ts';
 import { type Client, connect } from '../../../src/client/connect.ts';
-import { namesOf } from '../../../src/client/entities/names.ts';
-import { type Reply, receiptRequest } from '../../../src/client/entities/protocol.ts';
 import { encodeValue } from '../../../src/client/support/structured.ts';
 import type { EntityContext, QuorateError } from '../../../src/index.ts';
 import { password, type Stage, withStage } from '../../support/access/stage.ts';

@@ -7,15 +7,15 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { calls as consoleCalls } from '../../../src/addons/console/backend/console-front.ts';
+import { etcdApi } from '../../../src/addons/etcd/front/etcd-api.ts';
+import { adminPages } from '../../../src/addons/zookeeper/front/monitoring.ts';
 import { Logins } from '../../../src/api/auth/logins.ts';
 import type { Api, Backend } from '../../../src/api/common/api.ts';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.ts';
 import type { Method } from '../../../src/api/grpc/methods.ts';
 import { quorateApi } from '../../../src/api/quorate/quorate-api.ts';
-import { adminPages } from '../../../src/api/zookeeper/monitoring.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { nodeClock as clock } from '../../../src/base/node-clock.ts';
-import { calls as consoleCalls } from '../../../src/console/backend/console-front.ts';
 import { actions, type Permission, spaces } from '../../../src/state/commands/auth-commands.ts';
 import { rangeOfNames, validateAccess } from '../../../src/state/commands/permission-names.ts';
 import { decode } from '../../../src/wire/protobuf.ts';

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { EntityContext } from '../../../src/addons/entities/entity-shapes.ts';
 import { connect } from '../../../src/client/connect.ts';
-import type { EntityContext } from '../../../src/client/types/entity-shapes.ts';
 import { errorOf } from '../../support/caught-errors.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { eventually } from '../../support/process/eventually.ts';

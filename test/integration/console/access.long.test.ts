@@ -4,15 +4,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { calls } from '../../../src/addons/console/backend/console-front.ts';
+import { EventStreams, type Reader } from '../../../src/addons/console/backend/event-streams.ts';
+import { Tickets } from '../../../src/addons/console/backend/tickets.ts';
 import { Slices } from '../../../src/api/quorate/methods/slices.ts';
 import { scan } from '../../../src/api/quorate/methods/tree-methods.ts';
 import type { Walk } from '../../../src/api/quorate/methods/znode-methods.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { nodeClock } from '../../../src/base/node-clock.ts';
 import { connect } from '../../../src/client/connect.ts';
-import { calls } from '../../../src/console/backend/console-front.ts';
-import { EventStreams, type Reader } from '../../../src/console/backend/event-streams.ts';
-import { Tickets } from '../../../src/console/backend/tickets.ts';
 import { childrenSpan } from '../../../src/state/zookeeper/znode.ts';
 import { zkError } from '../../../src/state/zookeeper/znode-commands.ts';
 import { newSecretText } from '../../../src/transport/network/network-secret.ts';

@@ -24,7 +24,9 @@ const notes = /^(?:(?:state|this)\.note|ProgressLog)$/;
 export function loggedEvents(): readonly LoggedEvent[] {
   const files = readdirSync('src', { recursive: true, encoding: 'utf8' });
   return files
-    .filter((file) => file.endsWith('.ts') && !/^(?:proto\/generated|console\/page)\//.test(file))
+    .filter(
+      (file) => file.endsWith('.ts') && !/^(?:proto\/generated|addons\/console\/page)\//.test(file),
+    )
     .flatMap((file) => eventsIn(file, readFileSync(`src/${file}`, 'utf8')));
 }
 

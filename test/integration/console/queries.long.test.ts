@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { clusterLoad } from '../../../src/addons/console/backend/cluster-load.ts';
+import { LoadHistory } from '../../../src/addons/console/backend/load-history.ts';
+import type { ResponseOf } from '../../../src/addons/console/page/server.ts';
+import type { Change, Space } from '../../../src/addons/console/page/stored.ts';
 import { Meters } from '../../../src/base/metrics/meters.ts';
 import { nodeClock } from '../../../src/base/node-clock.ts';
 import { textBytes } from '../../../src/base/text/byte-text.ts';
-import { clusterLoad } from '../../../src/console/backend/cluster-load.ts';
-import { LoadHistory } from '../../../src/console/backend/load-history.ts';
-import type { ResponseOf } from '../../../src/console/page/server.ts';
-import type { Change, Space } from '../../../src/console/page/stored.ts';
 import type { Locks_Queue } from '../../../src/proto/generated/quorate/console/v1/console.ts';
 import { sample } from '../../soak.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
@@ -27,8 +27,8 @@ for (const [name, value] of Object.entries({
 })) {
   Object.defineProperty(globalThis, name, { value });
 }
-const { call } = await import('../../../src/console/page/server.ts');
-const stored = await import('../../../src/console/page/stored.ts');
+const { call } = await import('../../../src/addons/console/page/server.ts');
+const stored = await import('../../../src/addons/console/page/stored.ts');
 const { signal } = new AbortController();
 
 let stage: ConsoleStage;

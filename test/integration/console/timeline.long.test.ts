@@ -5,16 +5,16 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Clock } from '../../../src/base/clock.ts';
-import { type LogFields, silentLog } from '../../../src/base/log.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
 import {
   describeEvent,
   details,
   fieldsIn,
   rewordings,
-} from '../../../src/console/backend/event-sentences.ts';
-import { clusterEvents, Timeline } from '../../../src/console/backend/timeline.ts';
+} from '../../../src/addons/console/backend/event-sentences.ts';
+import { clusterEvents, Timeline } from '../../../src/addons/console/backend/timeline.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { type LogFields, silentLog } from '../../../src/base/log.ts';
+import { nodeClock } from '../../../src/base/node-clock.ts';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
 import { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.ts';
 import { logNote } from '../../../src/replica/consensus/driver.ts';
@@ -34,8 +34,8 @@ function hasSentence(message: string): boolean {
 const madeElsewhere = {
   // They pass on the events of others.
   'base/progress-log.ts': 1,
-  'api/zookeeper/connections.ts': 1,
-  'console/backend/timeline.ts': 1,
+  'addons/zookeeper/front/connections.ts': 1,
+  'addons/console/backend/timeline.ts': 1,
   'replica/consensus/driver.ts': 1,
   'replica/snapshots/snapshot-sender.ts': 1,
   'storage/log/log-cleaner.ts': 1,
@@ -83,7 +83,11 @@ function withoutSentence(all: readonly LoggedEvent[]): readonly string[] {
 
 test('each event that the timeline can show has a sentence', () => {
   assert.ok(events.length > 150, `only ${events.length} events were found`);
-  assert.equal(withoutSentence(events), [], 'add them to console/backend/event-sentences.ts');
+  assert.equal(
+    withoutSentence(events),
+    [],
+    'add them to addons/console/backend/event-sentences.ts',
+  );
   const counts: Record<string, number> = {};
   for (const { file, message } of events) {
     if (message === null) counts[file] = (counts[file] ?? 0) + 1;

@@ -10,7 +10,7 @@ import { Server } from 'socket.io';
 import { io, type Socket } from 'socket.io-client';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createAdapter } from '../../../src/client/socket-io/adapter.ts';
+import { createAdapter } from '../../../src/addons/socket-io/adapter.ts';
 import type { Fleet } from '../../../src/client/types/fleet-shapes.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Steps } from '../../../src/api/etcd/etcd-context.ts';
-import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.ts';
+import { etcdStorage } from '../../../src/addons/etcd/files/etcd-storage.ts';
+import type { Steps } from '../../../src/addons/etcd/front/etcd-context.ts';
 import { Bench } from '../../support/state/fixtures.ts';
 
 /** Every fifth key is written again later. That leaves holes in memory, which new values take. */

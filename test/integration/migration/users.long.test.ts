@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type MirrorState, mirror } from '../../../src/addons/etcd/migrate/mirror.ts';
 import { connect } from '../../../src/client/connect.ts';
 import { restoreBackup } from '../../../src/tools/backup/restore-backup.ts';
-import { type MirrorState, mirror } from '../../../src/tools/migrate/etcd/mirror.ts';
 import { AuthClient, bytes } from '../../support/etcd/auth-client.ts';
 import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
 import { createTestServer } from '../../support/server/test-server.ts';

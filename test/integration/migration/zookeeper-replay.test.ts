@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { JuteWriter } from '../../../src/api/zookeeper/jute.ts';
-import { opCode } from '../../../src/api/zookeeper/requests.ts';
-import { Rows } from '../../../src/state/rows/rows.ts';
+import { JuteWriter } from '../../../src/addons/zookeeper/front/jute.ts';
+import { opCode } from '../../../src/addons/zookeeper/front/requests.ts';
 import {
   readerOf,
   type StoredState,
-} from '../../../src/tools/migrate/zookeeper/zookeeper-files.ts';
-import { StoredNodes } from '../../../src/tools/migrate/zookeeper/zookeeper-nodes.ts';
-import { Replay } from '../../../src/tools/migrate/zookeeper/zookeeper-replay.ts';
+} from '../../../src/addons/zookeeper/migrate/zookeeper-files.ts';
+import { StoredNodes } from '../../../src/addons/zookeeper/migrate/zookeeper-nodes.ts';
+import { Replay } from '../../../src/addons/zookeeper/migrate/zookeeper-replay.ts';
+import { Rows } from '../../../src/state/rows/rows.ts';
 
 interface Transaction {
   readonly code: number;

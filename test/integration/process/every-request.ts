@@ -7,8 +7,8 @@
 import * as http from 'node:http';
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
+import { etcdApi } from '../../../src/addons/etcd/front/etcd-api.ts';
 import type { Api, Backend } from '../../../src/api/common/api.ts';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.ts';
 import type { Method } from '../../../src/api/grpc/methods.ts';
 import { quorateApi } from '../../../src/api/quorate/quorate-api.ts';
 import { commandBytesMax } from '../../../src/base/limits.ts';

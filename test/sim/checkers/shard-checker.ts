@@ -5,7 +5,7 @@
  * the shares differ by at most one.
  */
 
-import type { ShardLock } from '../../../src/client/types/shard-shapes.ts';
+import type { ShardLock } from '../../../src/addons/shards/shard-shapes.ts';
 import type { SimProcess } from '../env/sim-process.ts';
 import type { World } from '../world.ts';
 import { demand } from './violation.ts';

@@ -7,13 +7,13 @@
  */
 
 import { createHash } from 'node:crypto';
+import { etcdStorage } from '../../../src/addons/etcd/files/etcd-storage.ts';
+import { etcdApi } from '../../../src/addons/etcd/front/etcd-api.ts';
+import { ZooKeeperFront } from '../../../src/addons/zookeeper/front/zookeeper-front.ts';
 import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
 import type { Authorizer } from '../../../src/api/auth/authorizer.ts';
 import type { Front } from '../../../src/api/common/front.ts';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.ts';
-import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.ts';
 import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
-import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { Meters } from '../../../src/base/metrics/meters.ts';
 import { Rng } from '../../../src/base/rng.ts';

@@ -4,16 +4,16 @@
  * late, and it can learn late of new owners.
  */
 
+import { EntitySet } from '../../../src/addons/entities/entity-set.ts';
+import type { Entities } from '../../../src/addons/entities/entity-shapes.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import { takes } from '../../../src/client/arguments.ts';
 import type { KeyCalls } from '../../../src/client/calls/key-calls.ts';
 import { type Client, createClient } from '../../../src/client/client.ts';
 import { ClientCore } from '../../../src/client/core.ts';
-import { EntitySet } from '../../../src/client/entities/entity-set.ts';
 import type { Program } from '../../../src/client/fleet/program.ts';
 import { resolveOptions } from '../../../src/client/options.ts';
 import type { FleetDeps } from '../../../src/client/support/fleet.ts';
-import type { Entities } from '../../../src/client/types/entity-shapes.ts';
 import { type BankMethods, bankOf } from '../../support/client/bank.ts';
 import type { Ledger } from '../../support/client/bank-ledger.ts';
 import { simDialer } from '../env/sim-dialer.ts';

@@ -1,6 +1,6 @@
 /**
  * Translates operations of the model to requests of etcd, and etcd's responses back. It is the
- * inverse of src/api/etcd/key-requests.ts, and shares no code with it.
+ * inverse of src/addons/etcd/front/key-requests.ts, and shares no code with it.
  */
 
 import type {

@@ -5,11 +5,11 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
+import type { StateMachine } from '../../../src/addons/machines/machine-shapes.ts';
+import { streamsOf } from '../../../src/addons/machines/records.ts';
+import type { ShardHandler } from '../../../src/addons/shards/shard-shapes.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
-import { streamsOf } from '../../../src/client/machine/records.ts';
 import { until } from '../../../src/client/support/abort.ts';
-import type { StateMachine } from '../../../src/client/types/machine-shapes.ts';
-import type { ShardHandler } from '../../../src/client/types/shard-shapes.ts';
 import { CommandChecker } from '../checkers/command-checker.ts';
 import { ownedStream, ShardChecker, shardCount } from '../checkers/shard-checker.ts';
 import { demand } from '../checkers/violation.ts';

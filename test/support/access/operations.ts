@@ -4,7 +4,7 @@
  * members name none, so they fail after their check.
  */
 
-import type { opCode } from '../../../src/api/zookeeper/requests.ts';
+import type { opCode } from '../../../src/addons/zookeeper/front/requests.ts';
 import type { Names } from '../../../src/state/commands/permission-names.ts';
 import { text } from '../state/fixtures.ts';
 import type { Request } from '../zookeeper/zk-codec.ts';

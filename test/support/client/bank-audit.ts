@@ -2,9 +2,9 @@
  * Reads what the cluster has stored of the bank of bank.ts, without any host.
  */
 
+import { namesOf } from '../../../src/addons/entities/names.ts';
+import type { Row } from '../../../src/addons/entities/sends.ts';
 import type { Client } from '../../../src/client/client.ts';
-import { namesOf } from '../../../src/client/entities/names.ts';
-import type { Row } from '../../../src/client/entities/sends.ts';
 import { decodeValue } from '../../../src/client/support/structured.ts';
 import { asText } from '../../../src/client/values.ts';
 import { type Account, accountIds, firstBalance } from './bank.ts';

@@ -10,8 +10,8 @@
  *   known when its call began.
  */
 
+import type { Entities } from '../../../src/addons/entities/entity-shapes.ts';
 import type { Rng } from '../../../src/base/rng.ts';
-import type { Entities } from '../../../src/client/types/entity-shapes.ts';
 import {
   type Account,
   accountIds,

@@ -7,7 +7,7 @@ import type {
   Entities,
   EntitiesOptions,
   EntityContext,
-} from '../../../src/client/types/entity-shapes.ts';
+} from '../../../src/addons/entities/entity-shapes.ts';
 
 export const accountIds = ['ann', 'bob', 'cy', 'di', 'ed', 'flo', 'gus', 'hal', 'ida', 'jo'];
 export const firstBalance = 1000;

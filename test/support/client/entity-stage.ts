@@ -4,11 +4,11 @@
  * keeps the promises of `call`, and that a test can make delay and lose them.
  */
 
+import type { Request } from '../../../src/addons/entities/protocol.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { type Client, createClient } from '../../../src/client/client.ts';
 import { ClientCore } from '../../../src/client/core.ts';
-import type { Request } from '../../../src/client/entities/protocol.ts';
 import type { SentCall } from '../../../src/client/fleet/sends.ts';
 import { Workload } from '../../../src/client/fleet/workload.ts';
 import { resolveOptions } from '../../../src/client/options.ts';

@@ -5,9 +5,9 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { EventEmitter } from 'node:events';
+import { ZooKeeperFront } from '../../../src/addons/zookeeper/front/zookeeper-front.ts';
+import type { ZooKeeperSettings } from '../../../src/addons/zookeeper/front/zookeeper-ports.ts';
 import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
-import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.ts';
-import type { ZooKeeperSettings } from '../../../src/api/zookeeper/zookeeper-ports.ts';
 import type { ErrorInfo } from '../../../src/base/errors.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { Meters } from '../../../src/base/metrics/meters.ts';

@@ -7,10 +7,10 @@
 import { runInNewContext } from 'node:vm';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { EntityCalls } from '../../../src/addons/entities/library-part.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { leadershipTakes, takes } from '../../../src/client/arguments.ts';
 import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.ts';
-import { EntityCalls } from '../../../src/client/calls/entity-calls.ts';
 import { FleetCalls } from '../../../src/client/calls/fleet-calls.ts';
 import { GroupCalls } from '../../../src/client/calls/group-calls.ts';
 import { KeyCalls } from '../../../src/client/calls/key-calls.ts';

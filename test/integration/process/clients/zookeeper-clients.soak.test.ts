@@ -3,7 +3,7 @@
  * a restore has replaced.
  */
 
-// Left to the soak, because unit/api/zookeeper/front.test.ts and
+// Left to the soak, because unit/addons/zookeeper/front/front.test.ts and
 // integration/server/restored-start.long.test.ts cover these rules.
 // time limit: 240 s
 

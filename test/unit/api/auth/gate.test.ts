@@ -5,6 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { EtcdContext } from '../../../../src/addons/etcd/front/etcd-context.ts';
+import { watchService } from '../../../../src/addons/etcd/front/watch-service.ts';
 import {
   type Admission,
   Authorizer,
@@ -14,8 +16,6 @@ import {
 import { serviceOf } from '../../../../src/api/auth/guarded-calls.ts';
 import { LocalState } from '../../../../src/api/common/local-state.ts';
 import { ServerSession } from '../../../../src/api/common/server-session.ts';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.ts';
-import { watchService } from '../../../../src/api/etcd/watch-service.ts';
 import type { Call, Method, StreamMethod, UnaryMethod } from '../../../../src/api/grpc/methods.ts';
 import { browsing } from '../../../../src/api/quorate/methods/browsing.ts';
 import type { Clock } from '../../../../src/base/clock.ts';

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { readSaslUsers, usersOf } from '../../../../src/addons/zookeeper/server-part.ts';
 import { silentLog } from '../../../../src/base/log.ts';
 import { backgroundClock } from '../../../../src/base/node-clock.ts';
 import { loginOf } from '../../../../src/cli/common/login.ts';
@@ -16,7 +17,6 @@ import { RevokedClients } from '../../../../src/server/auth/revoked-clients.ts';
 import { readInTime } from '../../../../src/server/auth/watched-files.ts';
 import { readBackupKeys } from '../../../../src/server/backup/backup-keys.ts';
 import { readConfig, type ServerConfig } from '../../../../src/server/settings/config.ts';
-import { readSaslUsers, usersOf } from '../../../../src/server/settings/zookeeper-settings.ts';
 import { loadSmallFile, readSmallFile } from '../../../../src/transport/network/small-file.ts';
 
 const directory = fs.mkdtempSync(join(tmpdir(), 'quorate-wrong-'));

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { etcdStorage } from '../../../../src/api/etcd/files/etcd-storage.ts';
+import { etcdStorage } from '../../../../src/addons/etcd/files/etcd-storage.ts';
 import { QuorateError } from '../../../../src/base/errors.ts';
 import { ViewEndedError } from '../../../../src/base/store.ts';
 import { GuardedStore } from '../../../../src/replica/checkpoints/guarded-store.ts';

@@ -7,7 +7,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import * as etcd from '../../../../src/api/etcd/key-requests.ts';
+import * as etcd from '../../../../src/addons/etcd/front/key-requests.ts';
 import { keyFields } from '../../../../src/api/quorate/methods/key-methods.ts';
 import { keyValueOf } from '../../../../src/api/quorate/methods/operations.ts';
 import { Rng } from '../../../../src/base/rng.ts';

@@ -1,0 +1,126 @@
+/**
+ * The failures of one host's runs. A caller gets no stack, so the host keeps the last one of each
+ * entity for its view, and passes those that show a bug to `onError`.
+ *
+ * Invariant: the memory is bounded, and an error outlasts the unloading of its entity.
+ */
+
+import type { Clock } from '../../base/clock.ts';
+import type { QuorateError } from '../../base/errors.ts';
+import type { Failure } from '../../client/fleet/handlers.ts';
+import { failureError } from '../../client/fleet/sends.ts';
+import type { EntityFailure, EntityRun } from './entity-view-shapes.ts';
+
+/** Most entities whose last error is kept. */
+const entitiesMax = 1000;
+
+/** The longest message and stack that are kept, characters. With the largest argument, they must
+ * fit into the row of a send. */
+const textLengthMax = 4096;
+
+/** For how long a failed call counts as a problem of its entity, milliseconds. */
+const failingMillis = 300_000;
+
+/** A method's bugs are reported once in this time, milliseconds. Each call may hit the same one. */
+const quietMillis = 10_000;
+
+/** The errors that JavaScript itself throws. Other errors may be a method's way to refuse. */
+const bugs = [TypeError, ReferenceError, RangeError, SyntaxError];
+
+/** The end of a stack, from the `invoke` of a task and the `#invoke` that has called it. If a
+ * bundler has renamed those, the stack stays whole. */
+const libraryFrames = /\n +at (?:async )?\w+\.invoke \(.*\n +at (?:async )?#invoke \([\s\S]*/;
+
+type Task = Pick<EntityRun, 'kind' | 'method'>;
+
+interface Kept {
+  readonly error: EntityFailure;
+  /** The method, if a call has failed, and no later call of that method has returned. */
+  failing: string | null;
+}
+
+/** The last errors of the entities of one host. */
+export class LastErrors {
+  readonly #clock: Clock;
+  readonly #warn: (error: unknown) => void;
+  /** By id, the oldest first. */
+  readonly #kept = new Map<string, Kept>();
+  /** When a bug of each method was last reported, monotonic milliseconds. */
+  readonly #reportedAt = new Map<string | null, number>();
+
+  constructor(clock: Clock, warn: (error: unknown) => void) {
+    this.#clock = clock;
+    this.#warn = warn;
+  }
+
+  of(id: string): EntityFailure | null {
+    return this.#kept.get(id)?.error ?? null;
+  }
+
+  /** The entities whose last call of a method has failed recently, each with that method. */
+  *failing(): Generator<readonly [id: string, method: string]> {
+    const since = this.#clock.wallMillis() - failingMillis;
+    for (const [id, { error, failing }] of this.#kept) {
+      if (failing !== null && error.at >= since) yield [id, failing];
+    }
+  }
+
+  failed(id: string, { kind, method }: Task, failure: Failure, thrown?: unknown): void {
+    shortenStack(thrown);
+    const error = recordOf(failure, thrown, this.#clock);
+    this.forget(id);
+    this.#kept.set(id, { error, failing: kind === 'call' ? method : null });
+    if (this.#kept.size > entitiesMax) this.forget(this.#kept.keys().next().value as string);
+    // timed-tasks.ts reports each failure of an alarm or a send.
+    if (kind !== 'call' || !bugs.some((bug) => thrown instanceof bug)) return;
+    const now = this.#clock.monotonicMillis();
+    if (now - (this.#reportedAt.get(method) ?? Number.NEGATIVE_INFINITY) < quietMillis) return;
+    this.#reportedAt.set(method, now);
+    this.#warn(reportOf(failure, thrown));
+  }
+
+  returned(id: string, { method }: Task): void {
+    const kept = this.#kept.get(id);
+    if (kept?.failing === method) kept.failing = null;
+  }
+
+  forget(id: string): void {
+    this.#kept.delete(id);
+  }
+}
+
+/** A failure, as a view shows it. @param thrown what the program has thrown, if anything */
+export function recordOf({ message }: Failure, thrown: unknown, clock: Clock): EntityFailure {
+  const stack = stackOf(thrown);
+  return { at: Math.floor(clock.wallMillis()), message: cut(message), stack: stack && cut(stack) };
+}
+
+/** A failure, as `onError` gets it. Only what the program has thrown has a stack: the library's own
+ * would be long, and would say nothing about the program. */
+export function reportOf(failure: Failure, thrown: unknown): QuorateError {
+  const error = failureError(failure);
+  for (const own of [error, error.cause]) {
+    if (own instanceof Error) own.stack = `${own.name}: ${own.message}`;
+  }
+  if (thrown !== undefined) error.cause = thrown;
+  return error;
+}
+
+/** Most frames of an error in a method are the library's, and would bury the program's own. */
+function shortenStack(thrown: unknown): void {
+  const stack = thrown instanceof Error ? stackOf(thrown) : null;
+  if (stack !== null) Reflect.set(thrown as Error, 'stack', stack.replace(libraryFrames, ''));
+}
+
+function stackOf(thrown: unknown): string | null {
+  try {
+    const { stack } = Object(thrown);
+    return typeof stack === 'string' ? stack : null;
+  } catch {
+    return null;
+  }
+}
+
+function cut(text: string): string {
+  return text.slice(0, textLengthMax).toWellFormed();
+}

@@ -1,0 +1,164 @@
+/**
+ * The client's calls by which an operator or a test sees and controls entities. They work with any
+ * client, and need none of the program's code. ../entities/view carries them out.
+ */
+
+import { takes } from '../../client/arguments.ts';
+import { type Caller, remainingLimits } from '../../client/calls/caller.ts';
+import type { KeyCalls } from '../../client/calls/key-calls.ts';
+import type { CallOptions } from '../../client/types/calls.ts';
+import type {
+  EntityPage,
+  EntityRun,
+  EntitySetSummary,
+  EntityView,
+  ListEntitiesOptions,
+  Rung,
+} from './entity-view-shapes.ts';
+import { namesOf } from './names.ts';
+import { readView } from './view/entity-view.ts';
+import { askOwner, type Look } from './view/hosts.ts';
+import { storedPage, stuckPage } from './view/pages.ts';
+import type { Order } from './view/requests.ts';
+import { readSets } from './view/sets.ts';
+
+/** Calls that look into entities, and control them. */
+export class EntityCalls {
+  readonly #caller: Caller;
+  readonly #keys: KeyCalls;
+
+  /** @internal */
+  constructor(caller: Caller, keys: KeyCalls) {
+    this.#caller = caller;
+    this.#keys = keys;
+  }
+
+  /**
+   * Lists the sets of entities, sorted by name, also those whose hosts are all down.
+   * @example
+   * for (const { name, hosts } of await client.entitySets()) console.log(name, hosts.length);
+   */
+  async entitySets(options?: CallOptions): Promise<EntitySetSummary[]> {
+    return readSets(this.#look(takes.entitySets.options(options)));
+  }
+
+  /**
+   * Lists a page of the entities that have a stored value or an alarm, or of those that are stuck.
+   * It needs no host.
+   * @param set the name of the set
+   * @param options a `prefix` of the ids, the page, and whether only `stuck` entities are wanted
+   * @example
+   * const { entities } = await client.listEntities('orders', { stuck: true });
+   * for (const { id, problems } of entities) console.log(id, problems);
+   */
+  async listEntities(set: string, options?: ListEntitiesOptions): Promise<EntityPage> {
+    const names = namesOf(takes.listEntities.set(set));
+    const wanted = takes.listEntities.options(options);
+    return (wanted.stuck ? stuckPage : storedPage)(this.#look(wanted), names, wanted);
+  }
+
+  /**
+   * Shows an entity: its storage, its alarm, the sends to it, what it runs, and its last error. It
+   * does not load the entity, and what is stored needs no host.
+   * @param set the name of the set
+   * @param id the id of the entity
+   * @example
+   * const { storage, activity, lastError } = await client.showEntity('orders', '17');
+   * console.log(storage.get('status'), activity?.running, lastError?.stack);
+   */
+  async showEntity(set: string, id: string, options?: CallOptions): Promise<EntityView> {
+    const place = placeOf(set, id);
+    return readView(this.#look(takes.showEntity.options(options)), place.names, place.id);
+  }
+
+  /**
+   * Ends the method or the alarm that an entity runs, as its time limit would: the run stores
+   * nothing, and its `signal` is aborted. A caller gets HANDLER_FAILED, and an alarm or a send runs
+   * again after a pause.
+   * @param set the name of the set
+   * @param id the id of the entity
+   * @returns the run that has ended; null: there was none
+   * @throws UNREACHABLE if no program hosts the set; UPGRADE_PENDING if the owner takes no requests
+   *   of operators. So do the other calls that control an entity.
+   * @example
+   * console.log((await client.cancelEntity('orders', '17'))?.method);
+   */
+  async cancelEntity(set: string, id: string, options?: CallOptions): Promise<EntityRun | null> {
+    return this.#ask(placeOf(set, id), { op: 'cancel' }, options);
+  }
+
+  /**
+   * Runs the alarm of an entity and the sends that wait for it now, in the order of their times,
+   * also those that are held back. Resolves when they are stored. What they set or send in turn
+   * keeps its time.
+   * @param set the name of the set
+   * @param id the id of the entity
+   * @throws HANDLER_FAILED if one has failed, after the others have run; CONFLICT if the entity
+   *   stays busy for most of the time limit.
+   * @example
+   * const { alarm, sends } = await client.ringEntity('carts', 'ann');
+   * console.log(alarm, sends);
+   */
+  async ringEntity(set: string, id: string, options?: CallOptions): Promise<Rung> {
+    return this.#ask(placeOf(set, id), { op: 'ring' }, options);
+  }
+
+  /**
+   * Unloads an entity after its present tasks. Its next call reads the storage, and runs `load`.
+   * @param set the name of the set
+   * @param id the id of the entity
+   * @throws CONFLICT if the entity stays busy for most of the time limit.
+   * @example
+   * await client.reloadEntity('carts', 'ann');
+   */
+  async reloadEntity(set: string, id: string, options?: CallOptions): Promise<void> {
+    await this.#ask(placeOf(set, id), { op: 'reload' }, options);
+  }
+
+  /**
+   * Deletes the storage of an entity, its alarm and the sends to it, after its present tasks. The
+   * results that it remembers stay, so that no repeated call runs twice.
+   * @param set the name of the set
+   * @param id the id of the entity
+   * @returns whether the entity had anything
+   * @throws CONFLICT if the entity stays busy for most of the time limit.
+   * @example
+   * await client.deleteEntity('carts', 'ann');
+   */
+  async deleteEntity(set: string, id: string, options?: CallOptions): Promise<boolean> {
+    return this.#ask(placeOf(set, id), { op: 'delete' }, options);
+  }
+
+  /**
+   * Deletes the sends of one method that wait for an entity, such as those that can never succeed.
+   * The later sends of their senders go on.
+   * @param set the name of the set
+   * @param id the id of the entity that the sends are for
+   * @param method the method that they name
+   * @returns how many were deleted
+   * @throws CONFLICT if the entity stays busy for most of the time limit.
+   * @example
+   * console.log(await client.dropSends('accounts', 'shop', 'deposti'));
+   */
+  async dropSends(set: string, id: string, method: string, options?: CallOptions): Promise<number> {
+    const place = placeOf(set, id);
+    return this.#ask(place, { op: 'drop', method: takes.dropSends.method(method) }, options);
+  }
+
+  #ask<Result>({ names, id }: Place, order: Order, options?: CallOptions): Promise<Result> {
+    return askOwner(this.#look(takes.showEntity.options(options)), names, { ...order, id });
+  }
+
+  #look(limits: CallOptions): Look {
+    const { core } = this.#caller;
+    this.#caller.begin();
+    return { core, keys: this.#keys, limits: remainingLimits(core, limits) };
+  }
+}
+
+type Place = ReturnType<typeof placeOf>;
+
+/** Checks the arguments that name an entity. All calls have the same rules for them. */
+function placeOf(set: string, id: string) {
+  return { names: namesOf(takes.showEntity.set(set)), id: takes.showEntity.id(id) };
+}
