@@ -56,13 +56,16 @@ function copyTypes(path) {
 async function commentSettings() {
   const settingsModule = 'dist/server/settings/settings.js';
   const { settings, withoutLinks } = await import(pathToFileURL(settingsModule));
-  const path = `${program}/types/server/settings/settings.d.ts`;
-  const text = fs.readFileSync(path, 'utf8').replace(/\b(\w+): Setting</g, (declaration, name) => {
+  const commented = (declaration, name) => {
     const { help, details, byDefault = 'none' } = settings[name];
     const comment = `${[help, details].filter(Boolean).join('. ')}. @default ${byDefault}`;
     return `/** ${withoutLinks(comment)} */ ${declaration}`;
-  });
-  fs.writeFileSync(path, text);
+  };
+  const ofAddons = fs.globSync(`${program}/types/addons/*/settings-part.d.ts`);
+  for (const path of [`${program}/types/server/settings/settings.d.ts`, ...ofAddons]) {
+    const text = fs.readFileSync(path, 'utf8');
+    fs.writeFileSync(path, text.replace(/\b(\w+): (?:import\(\S+\)\.)?Setting</g, commented));
+  }
 }
 
 /** With `"module": "node16"`, CommonJS files can only import declarations that are CommonJS too. */

@@ -49,6 +49,7 @@ function importCompiledFiles({ onLoad }) {
 
 /** Packs the page of the web console into dist/console.json. Returns what it was made from. */
 async function bundleConsole() {
+  if (!fs.existsSync('src/addons/console')) return {};
   const { outputFiles, metafile } = await build({
     entryPoints: ['main.tsx', 'style.css', 'index.html', 'icon.svg'].map(
       (f) => `src/addons/console/page/${f}`,

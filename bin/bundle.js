@@ -50,9 +50,12 @@ export function withCompiledImports(text) {
 /** Servers that are running may still load files of the build that they were started from. */
 const oldMillisMax = 7 * 24 * 3_600_000;
 
+/** The console is an add-on, so the program can be built without it. */
+const consoleFolder = new URL('../src/addons/console', import.meta.url);
+
 /** Our modules that read files of this repository, and what makes the text of their replacement. */
 const embedded = {
-  'console-files.js': withResults,
+  ...(fs.existsSync(consoleFolder) && { 'console-files.js': withResults }),
   'program-version.js': withResults,
   'helper-sources.js': withResults,
   'guard-source.js': withResults,

@@ -6,10 +6,7 @@
 // Without this reference, a program that lacks the types of Node would not know `AsyncDisposable`.
 /// <reference lib="esnext.disposable" preserve="true" />
 
-export type * from './addons/entities/entity-shapes.ts';
-export type * from './addons/entities/entity-view-shapes.ts';
-export type * from './addons/machines/machine-shapes.ts';
-export type * from './addons/shards/shard-shapes.ts';
+export type * from './addons/library-types.ts';
 export {
   type ErrorCode,
   type ErrorDetails,

@@ -6,7 +6,7 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
-import { etcdVersionText, withTwoDashes } from '../addons/etcd/cli/etcd.ts';
+import { commandsParts } from '../addons/commands-parts.ts';
 import { outputFlushed, warn } from './common/context.ts';
 import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.ts';
 import { endSignals, exitCodeFor } from './common/signals.ts';
@@ -32,8 +32,9 @@ export async function main(args: readonly string[]): Promise<void> {
   releaseClosedTerminal();
   const ending: Ending = { code: exitCodes.done };
   try {
-    const given = originalArguments(args);
-    await run(given[0] === 'etcd' ? withTwoDashes(given) : given, ending);
+    const given: readonly string[] = originalArguments(args);
+    const rewritten = commandsParts.reduce((line, part) => part.rewrite?.(line) ?? line, given);
+    await run(rewritten, ending);
   } catch (error) {
     warn(describeError(error));
     ending.code = exitCodeOf(error);
@@ -51,22 +52,22 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
     }
     if (!onlyPrint.test(topName(command))) brokenPipeCode = exitCodes.brokenPipe;
   });
+  const [answer] = commandsParts.flatMap((part) => part.answer?.(args) ?? []);
   if (args.length === 0) {
     program.outputHelp({ error: true });
     ending.code = exitCodes.usage;
-  } else if (args.join(' ') === 'etcd --version') process.stdout.write(etcdVersionText());
+  } else if (answer !== undefined) process.stdout.write(answer);
   else if (!(await runCommandLine(program, args))) ending.code = exitCodes.usage;
 }
 
 /**
  * Whether a command has work to do at `process.exit`, which a signal that ends Node directly would
- * skip. `mirror` says that it no longer follows. The others delete temporary files, which may be
- * copies of all data.
+ * skip. `snapshot` and `export` delete temporary files, which may be copies of all data.
  */
 function hasLastStep(command: Command): boolean {
   const top = topName(command);
-  if (top === 'zk') return ['import', 'export'].includes(command.name());
-  return top === 'snapshot' || top === 'export' || top === 'mirror';
+  const all = ['snapshot', 'export', ...commandsParts.flatMap((part) => part.withLastStep ?? [])];
+  return all.includes(top) || all.includes(`${top} ${command.name()}`);
 }
 
 /** The name of the top-level command, whatever options precede it. */

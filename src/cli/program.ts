@@ -4,16 +4,14 @@
  */
 
 import { Command } from 'commander';
-import { entities } from '../addons/entities/cli/entity-commands.ts';
-import { etcd } from '../addons/etcd/cli/etcd.ts';
-import { mirror } from '../addons/etcd/cli/mirror-command.ts';
-import { zk } from '../addons/zookeeper/cli/znode-commands.ts';
+import { commandsParts } from '../addons/commands-parts.ts';
 import { programVersion } from '../server/program-version.ts';
 import { snapshot } from './backup/snapshot.ts';
-import { clusterCommands, consoleLink } from './cluster/cluster-commands.ts';
+import { clusterCommands } from './cluster/cluster-commands.ts';
 import { policy } from './cluster/operator-commands.ts';
 import { secret } from './cluster/secret.ts';
 import { disconnect, top } from './cluster/top.ts';
+import type { Heading } from './commands-part.ts';
 import { type Commands, command, type Declaration, declare } from './common/command.ts';
 import { completionCommands } from './common/completion.ts';
 import type { ShellSide } from './common/context.ts';
@@ -41,11 +39,11 @@ const otherHeading = 'Other commands';
 
 /** The commands that are also available in the shell. */
 const shared: Commands = {
-  ...under('The cluster', { ...clusterCommands, policy, top, disconnect, console: consoleLink }),
-  ...under('Keys', { ...keyCommands, export: exportKeys, import: importKeys, zk }),
+  ...under('The cluster', { ...clusterCommands, policy, top, disconnect, ...added('The cluster') }),
+  ...under('Keys', { ...keyCommands, export: exportKeys, import: importKeys, ...added('Keys') }),
   ...under('Streams and queues', { append, ...readCommands, stream, work, group }),
   ...under('Locks, elections and leases', { lock, elect, lease }),
-  ...under('Programs', { entities }),
+  ...under('Programs', added('Programs')),
   ...under('Security', { secret, ...userCommands, cert }),
   ...under('Backups and data directories', { snapshot, verify, inspect }),
 };
@@ -54,6 +52,11 @@ const shared: Commands = {
 function under(heading: string, commands: Commands): Commands {
   const entries = Object.entries(commands).map(([name, one]) => [name, { ...one, heading }]);
   return Object.fromEntries(entries);
+}
+
+/** The commands that the add-ons have for a heading. */
+function added(heading: Heading): Commands {
+  return Object.assign({}, ...commandsParts.map(({ commands }) => commands[heading]));
 }
 
 const shell = command({
@@ -75,9 +78,9 @@ const root: Declaration = {
  * @param first the first argument of the command line */
 export function buildProgram(ending: Ending, first = ''): Command {
   const all = {
-    ...under('Servers', { start, dev, etcd, doctor }),
+    ...under('Servers', { start, dev, ...added('Servers'), doctor }),
     ...shared,
-    ...under(otherHeading, { mirror, shell, ...completionCommands }),
+    ...under(otherHeading, { ...added(otherHeading), shell, ...completionCommands }),
   };
   const subcommands = Object.hasOwn(shared, first)
     ? { [first]: shared[first] as Declaration }

@@ -1,25 +1,16 @@
 /**
- * The arguments and options of every call of the client library: a schema for each, and the
- * defaults of the options. Calls read their arguments only through this table. The compiler
- * compares the table with the public types of the options, so that both accept the same input.
+ * The arguments and options of the calls of the client library: a schema for each, and the
+ * defaults of the options. Calls read their arguments only through this table, or through that of
+ * their add-on. The compiler compares the table with the public types of the options, so that both
+ * accept the same input.
  */
 
 import * as v from 'valibot';
-import type {
-  EntitiesOptions,
-  EntityCallOptions,
-  EntityMethods,
-  SendOptions,
-} from '../addons/entities/entity-shapes.ts';
-import type { ListEntitiesOptions } from '../addons/entities/entity-view-shapes.ts';
-import type { MachineOptions, SubmitOptions } from '../addons/machines/machine-shapes.ts';
-import type { ShardHandler, ShardsOptions } from '../addons/shards/shard-shapes.ts';
 import {
   callback,
   count,
   flag,
   having,
-  isPlain,
   listOf,
   objectOf,
   oneOf,
@@ -27,7 +18,6 @@ import {
   take,
   whole,
   wholeFrom,
-  wrong,
 } from '../base/arguments.ts';
 import { addressBytesMax } from '../base/encoding/address-list.ts';
 import { nameBytesMax } from '../base/encoding/text-limits.ts';
@@ -41,9 +31,6 @@ import {
   leaseTtlMillisDefault,
   lockHoldersMax,
   lockNameBytesMax,
-  machineNameBytesMax,
-  shardsMax,
-  shardValueBytesMax,
   streamNameBytesMax,
   topRowsDefault,
 } from '../model/limits.ts';
@@ -120,10 +107,10 @@ import type { DisconnectOptions, TopOptions } from './types/top-shapes.ts';
 const policyBytesMax = 4096;
 
 /** A time limit, milliseconds. */
-const duration = v.message(v.pipe(v.number(), v.gtValue(0)), 'a number above 0');
+export const duration = v.message(v.pipe(v.number(), v.gtValue(0)), 'a number above 0');
 
 /** How long to wait, milliseconds; 0: do not wait. */
-const waitLimit = v.message(v.pipe(v.number(), v.minValue(0)), 'a number from 0 on');
+export const waitLimit = v.message(v.pipe(v.number(), v.minValue(0)), 'a number from 0 on');
 
 /**
  * The schema of an AbortSignal. A signal is recognized by its properties, because some programs
@@ -151,7 +138,7 @@ const successor = v.optional(v.union([v.literal(''), memberName], 'text'), '');
  * The name of a lock or an election. The keys of its queue begin with the name and two slashes. If
  * a name could contain two slashes, one key could belong to the queues of two names.
  */
-const lockName = v.pipe(
+export const lockName = v.pipe(
   line(1, lockNameBytesMax),
   v.check((name) => !/\/\/|\/$/.test(name), 'must have no // in it and no / at its end'),
 );
@@ -194,42 +181,13 @@ const position = v.pipe(
   }),
 );
 
-/** The `apply` of a machine. An async function would change the state at any later time. */
-const machineApply = v.pipe(
-  callback<MachineOptions<object, unknown, unknown>['apply']>(),
-  v.check((apply) => apply.constructor.name !== 'AsyncFunction', 'must not be async'),
-);
-
-/** The options of `entities`, whatever the state. */
-type Hosting = EntitiesOptions<never, EntityMethods>;
-
-/** The methods of entities, as a Map. An entity must keep the names that every object has. */
-const entityMethods = v.pipe(
-  v.custom<EntityMethods>(isPlain, 'an object of functions'),
-  v.transform((methods) => {
-    const checked = Object.entries(methods).map(([name, method]) => {
-      if (!isMethodName(name)) throw wrong('cannot be the name of a method', name);
-      return [name, take(callback<typeof method>(), method, name).bind(methods)] as const;
-    });
-    return new Map(checked);
-  }),
-);
-
-/** Whether entities may have a method of this name. `await` calls `then`, `JSON.stringify` calls
- * `toJSON`, and other code calls the methods of `Object`. */
-export function isMethodName(name: string): boolean {
-  return name !== 'then' && name !== 'toJSON' && !(name in Object.prototype);
-}
-
-const setName = v.pipe(line(1, machineNameBytesMax), lockName);
-const entityId = line(1, 255);
-
 const leaseIds = v.pipe(
   listOf(leaseId),
   v.maxLength(leasesPerCommandMax, `must have a length of at most ${leasesPerCommandMax}`),
 );
 
-const limits = { timeoutMillis: v.optional(duration), signal: v.optional(signal) };
+/** The options of every call. */
+export const limits = { timeoutMillis: v.optional(duration), signal: v.optional(signal) };
 const reading = { ...limits, consistency: v.optional(consistency, 'linearizable') };
 const ofStream = { ...limits, stream: v.optional(streamName, 'log') };
 const ofQueue = {
@@ -245,18 +203,23 @@ const ofLock = {
   value: v.optional(ownBytes),
   holders: v.optional(wholeFrom(1, lockHoldersMax), 1),
 };
-const repeating = {
+
+/** The options of a call that goes on through errors, until it is stopped. */
+export const repeating = {
   ...withTtl,
   signal: v.optional(signal),
   onError: v.optional(callback<(error: unknown) => void>()),
 };
 const ofLockKind = { ...limits, kind: v.optional(oneOf(['lock', 'election', 'etcd']), 'lock') };
 
-const callOptions = optionsOf<CallOptions>()(limits);
+/** Reads the options of a call that has none of its own. */
+export const callOptions = optionsOf<CallOptions>()(limits);
 const streamOptions = optionsOf<StreamOptions>()(ofStream);
 const sameStream = { streamId: v.exactOptional(count) };
 const changeOptions = optionsOf<StreamChangeOptions>()({ ...ofStream, ...sameStream });
-const once = {
+
+/** The options that make a write safe to repeat. */
+export const once = {
   idempotencyKey: v.exactOptional(line(1, idempotencyTextBytesMax)),
   idempotencyMillis: v.optional(ttl, idempotencyMillisDefault),
 };
@@ -272,7 +235,7 @@ type Reader<Argument> =
  * Turns the schemas of a call's arguments into functions that check and parse them. Each function
  * names its argument in error messages.
  */
-function call<const Arguments extends Readonly<Record<string, unknown>>>(
+export function call<const Arguments extends Readonly<Record<string, unknown>>>(
   schemas: Arguments,
 ): { readonly [Name in keyof Arguments]: Reader<Arguments[Name]> } {
   const readers = Object.entries(schemas).map(([name, each]) => {
@@ -283,7 +246,6 @@ function call<const Arguments extends Readonly<Record<string, unknown>>>(
 }
 
 const readOfStream = call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) });
-const ofEntity = call({ set: setName, id: entityId, options: callOptions });
 const ofGroup = call({ group: streamName, options: streamOptions });
 
 /** The functions that check and parse the arguments of `Client`, by method and argument name. */
@@ -474,63 +436,6 @@ export const takes = {
     name: lockName,
     options: optionsOf<ObserveOptions>()({ signal: v.optional(signal) }),
   }),
-  shards: call({
-    name: lockName,
-    options: objectOf<ShardsOptions>()({
-      ...repeating,
-      count: wholeFrom(1, shardsMax),
-      value: v.optional(line(0, shardValueBytesMax)),
-      stopMillis: v.optional(duration, 30_000),
-      onError: v.optional(callback<NonNullable<ShardsOptions['onError']>>()),
-    }),
-    handler: v.optional(callback<ShardHandler>()),
-  }),
-  entities: call({
-    name: setName,
-    options: v.optional(
-      objectOf<Hosting>()({
-        load: callback<Hosting['load']>(),
-        methods: entityMethods,
-        alarm: v.optional(callback<NonNullable<Hosting['alarm']>>()),
-        unload: v.optional(callback<NonNullable<Hosting['unload']>>()),
-        idleMillis: v.optional(duration, 60_000),
-        ttlMillis: v.optional(ttl, 3000),
-        runMillisMax: v.optional(duration, 300_000),
-        resultBytesMax: v.optional(count, 256 * 1024 * 1024),
-        onError: repeating.onError,
-      }),
-    ),
-  }),
-  entitySets: call({ options: callOptions }),
-  listEntities: call({
-    set: setName,
-    options: optionsOf<ListEntitiesOptions>()({
-      ...limits,
-      prefix: v.optional(line(0, 255), ''),
-      after: v.optional(entityId),
-      limit: v.optional(v.pipe(count, v.maxValue(1000, 'at most 1000')), 100),
-      stuck: v.optional(flag, false),
-      oldMillis: v.optional(waitLimit, 10_000),
-    }),
-  }),
-  showEntity: ofEntity,
-  cancelEntity: ofEntity,
-  ringEntity: ofEntity,
-  reloadEntity: ofEntity,
-  deleteEntity: ofEntity,
-  dropSends: call({ set: setName, id: entityId, method: line(1, 1024), options: callOptions }),
-  machine: call({
-    name: v.pipe(line(1, machineNameBytesMax), lockName),
-    options: objectOf<MachineOptions<object, unknown, unknown>>()({
-      ...limits,
-      initial: having<object>('an object, an array or a Map, which apply changes in place', {}),
-      apply: machineApply,
-      version: v.optional(count, 1),
-      snapshotBytes: v.optional(count, 1024 * 1024),
-      force: v.optional(flag, false),
-      onError: repeating.onError,
-    }),
-  }),
   status: call({ options: callOptions }),
   watchMembers: call({ options: optionsOf<WatchMembersOptions>()({ signal: v.optional(signal) }) }),
   members: call({ options: callOptions }),
@@ -567,40 +472,6 @@ export const takes = {
 
 /** The functions that check and parse the arguments of the methods of `Leadership`. */
 export const leadershipTakes = { proclaim: call({ value: bytes, options: callOptions }) };
-
-/** The functions that check and parse the arguments of the methods of `Shards`. */
-export const shardsTakes = call({ key: bytes, options: callOptions });
-
-/** The delay of an alarm or a send, milliseconds. A time in the past means now. */
-const entityDelay = v.pipe(
-  v.number('a number'),
-  v.maxValue(1e12, 'a delay of at most 30 years'),
-  v.transform((millis) => Math.max(0, millis)),
-);
-
-/** The functions that check and parse the arguments of entities, and of their storage. */
-export const entityTakes = call({
-  id: entityId,
-  options: optionsOf<EntityCallOptions>()({
-    ...limits,
-    ...once,
-    timeoutMillis: v.optional(v.pipe(duration, v.maxValue(3_600_000, 'an hour at most')), 30_000),
-    commitAlone: v.optional(flag, false),
-  }),
-  sendOptions: optionsOf<SendOptions>()({ delayMillis: v.optional(entityDelay, 0) }),
-  actions,
-  key: line(1, 255),
-  prefix: v.optional(line(0, 255), ''),
-  delayMillis: v.nullable(entityDelay),
-});
-
-/** The functions that check and parse the arguments of the methods of `StateMachine`. */
-export const machineTakes = {
-  submit: call({
-    options: optionsOf<SubmitOptions>()({ ...limits, ...once, version: v.optional(count) }),
-  }),
-  read: call({ query: v.optional(callback<(state: object) => unknown>()), options: callOptions }),
-};
 
 /** The functions that check and parse the arguments of the methods of `Job`. */
 export const jobTakes = {

@@ -1,16 +1,14 @@
 /**
  * The client library: one method for each call to the cluster. Writes take effect exactly once and
  * in the order of the calls, even if servers fail in between. Reads are repeated until they are
- * answered. The calls are in calls/*-calls.ts, one class for each group.
+ * answered. The calls are in calls/*-calls.ts, one class for each group, and in the add-ons.
  */
 
-import { EntityCalls } from '../addons/entities/library-part.ts';
-import { ReplicatedState } from '../addons/machines/replicated-state.ts';
+import { libraryParts } from '../addons/library-parts.ts';
 import { QuorateError } from '../base/errors.ts';
 import { Caller } from './calls/caller.ts';
 import { DeadLetterCalls } from './calls/dead-letter-calls.ts';
 import { FenceOrigins } from './calls/fence-origins.ts';
-import { FleetCalls, type Running } from './calls/fleet-calls.ts';
 import { Consumers, GroupCalls } from './calls/group-calls.ts';
 import { KeyCalls } from './calls/key-calls.ts';
 import { LeaseKeeper } from './calls/lease.ts';
@@ -21,10 +19,16 @@ import { OperatorCalls } from './calls/operator-calls.ts';
 import { renew } from './calls/renewals.ts';
 import { StreamCalls } from './calls/stream-calls.ts';
 import type { ClientCore } from './core.ts';
+import type { LibraryPart, LibraryPartDeps, Running } from './library-part.ts';
 import type { Fleet } from './types/fleet-shapes.ts';
 
 /** The public methods of a class. */
 type Methods<Calls> = Pick<Calls, keyof Calls>;
+
+/** The calls of all classes in a list. */
+type CallsOf<Parts> = Parts extends readonly [{ prototype: infer First }, ...infer Rest]
+  ? First & CallsOf<Rest>
+  : unknown;
 
 /**
  * A client of one cluster. Its methods fail with a `QuorateError`. Each names the codes that are
@@ -46,8 +50,7 @@ export interface Client
         GroupCalls &
         DeadLetterCalls &
         OperatorCalls &
-        FleetCalls &
-        EntityCalls
+        CallsOf<typeof libraryParts>
     > {
   /** The name by which other members call this program: its own if it has joined, else that of its
    * embedded server. Null: it has neither, and so can only send. */
@@ -93,13 +96,8 @@ export function createClient(core: ClientCore): Client {
   const operator = new OperatorCalls(caller);
   const messages = messageCalls(caller);
   const running = new Set<Running>();
-  const parts = {
-    keys,
-    leases,
-    streams,
-    closing: consumers.closing,
-    cluster: () => cluster.signal,
-  };
+  const parts = { core, caller, keys, leases, streams, closing: consumers.closing };
+  const added = addedMethods({ ...parts, cluster: () => cluster.signal }, running);
   const close = async (): Promise<void> => {
     if (running.size > 0) await Promise.all([...running].map((part) => part.stop()));
     if (core.hasProgram) await messages.close();
@@ -114,7 +112,7 @@ export function createClient(core: ClientCore): Client {
   // A program that has stopped the server itself may still have work for the other servers.
   core.onServerEnded = (isOnRequest) => {
     if (!isOnRequest) return void close();
-    for (const part of running) if (!(part instanceof ReplicatedState)) void part.stop();
+    for (const part of running) if (!part.outlastsServer) void part.stop();
   };
   return {
     ...methodsOf(streams),
@@ -123,8 +121,7 @@ export function createClient(core: ClientCore): Client {
     ...methodsOf(new LockCalls({ caller, keys, leases, keeper }, consumers.closing)),
     ...methodsOf(groups),
     ...methodsOf(new DeadLetterCalls(streams, groups)),
-    ...methodsOf(new FleetCalls(caller, parts, running)),
-    ...methodsOf(new EntityCalls(caller, keys)),
+    ...added,
     ...methodsOf(operator),
     ...messages.methods,
     name: core.name,
@@ -137,6 +134,18 @@ export function createClient(core: ClientCore): Client {
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+/** The methods of the add-ons. @param running gets what they start, until that has ended */
+function addedMethods(deps: Omit<LibraryPartDeps, 'keep'>, running: Set<Running>) {
+  const keep: LibraryPartDeps['keep'] = (part) => {
+    running.add(part);
+    void part.ended.then(() => running.delete(part));
+    return part;
+  };
+  const parts: readonly LibraryPart[] = libraryParts;
+  const methods = parts.map((Part) => methodsOf(new Part({ ...deps, keep })));
+  return Object.assign({}, ...methods) as Methods<CallsOf<typeof libraryParts>>;
 }
 
 /** The methods of an object, each bound to it. */

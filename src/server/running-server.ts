@@ -5,8 +5,7 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { EtcdUpkeep } from '../addons/etcd/front/etcd-upkeep.ts';
-import { validateNewcomer } from '../addons/etcd/front/listed-members.ts';
+import { validateNewcomer } from '../api/common/announced-members.ts';
 import { readInTurns } from '../api/http/socket-reads.ts';
 import { serveStream } from '../api/quorate/batch/local-transport.ts';
 import { type Address, hostOf, portOf } from '../base/encoding/addresses.ts';
@@ -56,11 +55,10 @@ import { statusOf } from './remote-status.ts';
 import { SecretRequest } from './secret/secret-request.ts';
 import { isUndecided, type ServerSecret } from './secret/server-secret.ts';
 import type { ServerConfig } from './settings/config.ts';
-import { hashText, usesTls } from './settings/http-settings.ts';
 import { memoryBudget } from './settings/memory-budget.ts';
 import { policyOf, replicaOptions } from './settings/replica-options.ts';
 import { hasPeers, seedSources } from './settings/seed-sources.ts';
-import { clusterNameDefault } from './settings/settings.ts';
+import { addedListeners, clusterNameDefault } from './settings/settings.ts';
 import type { Handover } from './stopping.ts';
 import type { RunHints, ServerRun, ServerRunEnd } from './supervisor.ts';
 
@@ -106,7 +104,6 @@ export class RunningServer implements ServerRun {
   readonly #fatal: (reason: string) => void;
   readonly #transport: ReturnType<typeof createTransport>;
   readonly #node: ClusterNode;
-  readonly #upkeep: EtcdUpkeep;
   readonly #fronts: Fronts;
   /** The number of connected clients in this process. They have no socket, so no other part counts
    * them. */
@@ -183,9 +180,6 @@ export class RunningServer implements ServerRun {
     this.#fronts.memory.replica = this.#node.api;
     for (const front of this.#fronts.all) front.serve(this.#node.api);
     warnOfUsers(this.#node.api, backgroundClock, this.#log);
-    const upkeep = { ...config, usesTls: usesTls(config), hash: hashText };
-    this.#upkeep = new EtcdUpkeep(upkeep, this.#node.api, backgroundClock);
-    this.#upkeep.start();
   }
 
   /** What the node needs for access control, with a secret or without one. */
@@ -267,6 +261,7 @@ export class RunningServer implements ServerRun {
     const clusterName = this.#clusterName;
     const { privateKey } = this.#directory.identity;
     const http = { admission, certificates, httpListen: this.#httpListen };
+    const { zooKeeper } = this.#fronts;
     const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
     const limits = {
       socketsMax,
@@ -291,25 +286,24 @@ export class RunningServer implements ServerRun {
           hasSecret: this.#deps.secret.isThere,
         },
         hasUsers: () => this.#fronts.grpc.authorizer?.mayHaveUsers ?? true,
-        zooKeeper: {
-          isOpen: this.#config.zookeeperOpen,
-          accept: (socket, client) => {
-            expiry?.connected(socket);
-            readInTurns(this.#fronts.memory.reads, socket);
-            this.#fronts.zooKeeper.accept(socket, client);
+        ...(zooKeeper && {
+          zooKeeper: {
+            isOpen: zooKeeper.isOpen,
+            accept: (socket, client) => {
+              expiry?.connected(socket);
+              readInTurns(this.#fronts.memory.reads, socket);
+              zooKeeper.accept(socket, client);
+            },
           },
-        },
+        }),
         ...randomValues,
       },
     );
   }
 
   get #httpListen(): readonly Address[] {
-    const { etcdListen, zookeeperListen } = this.#config;
-    return [...etcdListen, ...zookeeperListen].map((one) => ({
-      host: hostOf(one),
-      port: portOf(one),
-    }));
+    const addresses = Object.values(addedListeners(this.#config)).flat();
+    return addresses.map((one) => ({ host: hostOf(one), port: portOf(one) }));
   }
 
   #restoredDirectory(): RestoredDirectory | null {
@@ -424,7 +418,6 @@ export class RunningServer implements ServerRun {
   async abandon(): Promise<void> {
     this.#endWaits();
     for (const front of this.#fronts.all) front.leave();
-    this.#upkeep.stop();
     await Promise.all([this.#restored?.close(), this.#node.stop().catch(() => {})]);
     this.#loopDelay.stop();
   }
@@ -446,7 +439,6 @@ export class RunningServer implements ServerRun {
     this.#endWaits();
     // The node reports a removal in the middle of applying the log, and must not stop there.
     await Promise.resolve();
-    this.#upkeep.stop();
     const others = [...more, ...this.#node.api.otherAddresses()];
     for (const front of this.#fronts.all) front.leave();
     await Promise.all([this.#restored?.close(), this.#node.stop()]);

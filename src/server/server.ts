@@ -3,7 +3,7 @@
  * and gives them to each of its runs (running-server.ts).
  */
 
-import { Timeline } from '../addons/console/backend/timeline.ts';
+import { serverParts } from '../addons/server-parts.ts';
 import { QuorateError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { Meters } from '../base/metrics/meters.ts';
@@ -116,13 +116,14 @@ export async function startServer(
   surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
   checkSystem();
-  const timeline = new Timeline(nodeClock);
-  const log = timeline.tee(surroundings.log);
+  const addons = serverParts.map((create) => create());
+  const log = addons.reduce((inner, addon) => addon.tee?.(inner) ?? inner, surroundings.log);
   const { fatal, giveUp } = surroundings;
   const { config: heeded, ...noted } = await heedNote(given, { ...surroundings, log });
   const secret = new ServerSecret({ ...heeded, hidesAccounts: !(await tellsOwners()) }, log);
   const { config } = secret;
   await restoreAtStart(config, log, giveUp);
+  for (const addon of addons) addon.readFiles?.(config);
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
@@ -137,7 +138,7 @@ export async function startServer(
     saveByCommand(file, ownServer(), { signal, isStale: true });
   const waiting = () => supervisor.run.waiting;
   const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
-  const shared = { log, security, meters, timeline, sockets, usages, waiting, saveBackup: save };
+  const shared = { log, security, meters, addons, sockets, usages, waiting, saveBackup: save };
   const store = () => directory.store;
   const clusterName = () => status().cluster;
   const local = (): InnerServer => serverOf(supervisor, runDeps, stop);
@@ -165,13 +166,7 @@ export async function startServer(
   const parts = { noted, directory, secret, sockets, security, fronts, reports, tags };
   const runDeps = { ...parts, config, log, fatal, ask: surroundings.ask, port: config.port };
   const supervisor: Supervisor = supervisorOf(runDeps, close);
-  // The metrics port opens before the server starts. The start may take long, and the status page
-  // shows its progress.
-  await fronts.http.listen(config.metricsListen).catch(async (error) => {
-    await supervisor.run.abandon();
-    await close();
-    throw error;
-  });
+  await openMetrics(supervisor, runDeps, close);
   await supervisor.start(giveUp);
   backups?.start();
   security.warn();
@@ -197,6 +192,20 @@ function supervisorOf(deps: RunDeps, close: () => Promise<void>): Supervisor {
     repaired: (error, giveUp) => repairDirectory(error, { config, directory, log }, giveUp),
     close,
     fatal,
+  });
+}
+
+/** Opens the metrics port before the server starts. The start may take long, and the status page
+ * shows its progress. */
+async function openMetrics(
+  supervisor: Supervisor,
+  { fronts, config }: RunDeps,
+  close: () => Promise<void>,
+): Promise<void> {
+  await fronts.http.listen(config.metricsListen).catch(async (error) => {
+    await supervisor.run.abandon();
+    await close();
+    throw error;
   });
 }
 

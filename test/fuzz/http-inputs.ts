@@ -6,12 +6,13 @@
 import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
 import { calls } from '../../src/addons/console/backend/console-front.ts';
+import { etcdApiOf } from '../../src/addons/etcd/server-part.ts';
 import type { Backend } from '../../src/api/common/api.ts';
 import type { Method } from '../../src/api/grpc/methods.ts';
 import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.ts';
+import { quorateApi } from '../../src/api/quorate/quorate-api.ts';
 import { descriptors } from '../../src/proto/descriptors.ts';
 import type { ServerConfig } from '../../src/server/settings/config.ts';
-import { apisOf } from '../../src/server/settings/http-settings.ts';
 import type { MessageType } from '../../src/wire/protobuf.ts';
 import {
   frame,
@@ -32,7 +33,10 @@ const anything: unknown = new Proxy(() => undefined, {
 });
 const parts = ['replica', 'session', 'local', 'authorizer'].map((name) => [name, anything]);
 const backend: unknown = { ...Object.fromEntries(parts), clock: new FakeClock() };
-const apis = apisOf(anything as ServerConfig, backend as Backend, () => null, anything as never);
+const apis = [
+  etcdApiOf(anything as ServerConfig, backend as Backend, () => null),
+  quorateApi(backend as Backend, anything as never),
+];
 
 const methods = new Map<string, Method>(
   apis

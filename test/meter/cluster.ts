@@ -10,8 +10,10 @@
 import type { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
+import { etcdApiOf } from '../../src/addons/etcd/server-part.ts';
 import { ClientMemory } from '../../src/api/admission/client-memory.ts';
 import { GrpcFront } from '../../src/api/http/grpc-front.ts';
+import { quorateApi } from '../../src/api/quorate/quorate-api.ts';
 import { silentLog as log } from '../../src/base/log.ts';
 import type { Meters } from '../../src/base/metrics/meters.ts';
 import { Rng } from '../../src/base/rng.ts';
@@ -24,7 +26,6 @@ import { guardedClock } from '../../src/replica/checkpoints/guarded-store.ts';
 import { nodeLogins } from '../../src/server/auth/node-logins.ts';
 import type { OpenDirectory } from '../../src/server/data-directory/data-directory.ts';
 import { readConfig, type ServerConfig } from '../../src/server/settings/config.ts';
-import { apisOf } from '../../src/server/settings/http-settings.ts';
 import { policyOf, replicaOptions } from '../../src/server/settings/replica-options.ts';
 import type { ReplicaApi } from '../../src/serving/api.ts';
 import type { Permission } from '../../src/state/commands/auth-commands.ts';
@@ -90,7 +91,10 @@ function frontOf(server: UncheckedServer): GrpcFront {
     hostNames: [],
     // A random key for tokens would make the state, and so its digest, differ in each run.
     logins: { ...nodeLogins(config, { clock, log }), newKey: () => new Uint8Array(tokenKeyBytes) },
-    apis: (backend) => apisOf(config, backend, () => null, { log, meters }),
+    apis: (backend) => [
+      etcdApiOf(config, backend, () => null),
+      quorateApi(backend, { log, meters }),
+    ],
   });
   front.serve(replica);
   return front;

@@ -4,7 +4,7 @@
  */
 
 import { invalidInput, type QuorateError } from '../../base/errors.ts';
-import { entityTakes } from '../../client/arguments.ts';
+import { entityTakes } from './arguments.ts';
 import type { EntityContext, EntityStorage } from './entity-shapes.ts';
 import { encoded } from './protocol.ts';
 import { currentRun, type Run } from './run.ts';

@@ -4,11 +4,12 @@
  */
 
 import { hasCode, invalidInput } from '../../base/errors.ts';
-import { entityTakes, takes } from '../../client/arguments.ts';
 import { FirstAbort } from '../../client/support/abort.ts';
 import { type FleetDeps, reporter } from '../../client/support/fleet.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
+import { takes } from '../shards/arguments.ts';
 import { ShardSet } from '../shards/shard-set.ts';
+import { entityTakes } from './arguments.ts';
 import { callEntity } from './calls.ts';
 import type { Entities, EntitiesMetrics, Entity, EntityMethods } from './entity-shapes.ts';
 import { Host } from './host.ts';

@@ -2,8 +2,8 @@
  * What all entities of one host share.
  */
 
-import type { takes } from '../../client/arguments.ts';
 import type { FleetDeps } from '../../client/support/fleet.ts';
+import type { takes } from './arguments.ts';
 import type { LastErrors } from './last-errors.ts';
 import type { MethodMeters } from './method-meters.ts';
 import type { Names } from './names.ts';

@@ -1,12 +1,14 @@
 /**
- * The client's calls by which an operator or a test sees and controls entities. They work with any
- * client, and need none of the program's code. ../entities/view carries them out.
+ * The client's calls about entities. `entities` hosts and calls them. By the others, an operator or
+ * a test sees and controls them: these need none of the program's code, and ./view does their work.
  */
 
-import { takes } from '../../client/arguments.ts';
-import { type Caller, remainingLimits } from '../../client/calls/caller.ts';
-import type { KeyCalls } from '../../client/calls/key-calls.ts';
+import { remainingLimits } from '../../client/calls/caller.ts';
+import type { LibraryPartDeps } from '../../client/library-part.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
+import { takes } from './arguments.ts';
+import { EntitySet } from './entity-set.ts';
+import type { Entities, EntitiesOptions, EntityMethods } from './entity-shapes.ts';
 import type {
   EntityPage,
   EntityRun,
@@ -16,21 +18,60 @@ import type {
   Rung,
 } from './entity-view-shapes.ts';
 import { namesOf } from './names.ts';
+import { SharedSets } from './shared-sets.ts';
 import { readView } from './view/entity-view.ts';
 import { askOwner, type Look } from './view/hosts.ts';
 import { storedPage, stuckPage } from './view/pages.ts';
 import type { Order } from './view/requests.ts';
 import { readSets } from './view/sets.ts';
 
-/** Calls that look into entities, and control them. */
+/** Calls that host and call entities, look into them, and control them. */
 export class EntityCalls {
-  readonly #caller: Caller;
-  readonly #keys: KeyCalls;
+  readonly #deps: LibraryPartDeps;
+  readonly #sharedSets: SharedSets;
 
   /** @internal */
-  constructor(caller: Caller, keys: KeyCalls) {
-    this.#caller = caller;
-    this.#keys = keys;
+  constructor(deps: LibraryPartDeps) {
+    this.#deps = deps;
+    const open = (name: string) => deps.keep(new EntitySet(name, undefined, deps));
+    this.#sharedSets = new SharedSets(deps.core.clock, open);
+  }
+
+  /**
+   * Hosts and calls entities, such as carts or documents. Each lives in one of the programs that
+   * make this call with the same name, and runs its methods one at a time. A call and the
+   * calls that it awaits are stored together, exactly once, also through crashes and deploys.
+   * @typeParam State what `load` returns
+   * @typeParam Methods the type of `methods`
+   * @param name 1 to 200 bytes, without `//` and without `/` at the end
+   * @param options how to `load` an entity, and its `methods`. Without options, the program only
+   *   calls. `entities<State, typeof methods>(name)` then gives it the types
+   * @throws BAD_REQUEST if a client that hosts has neither joined nor a server; CONFLICT if it
+   *   hosts this name already.
+   * @example
+   * const counters = client.entities('counters', {
+   *   load: ({ storage }) => ({ sum: storage.get<number>('sum') ?? 0 }),
+   *   methods: {
+   *     add(counter, amount: number, { storage }) {
+   *       counter.sum += amount;
+   *       storage.put('sum', counter.sum);
+   *       return counter.sum;
+   *     },
+   *   },
+   * });
+   * const sum: number = await counters.get('visits').add(1);
+   */
+  entities<State, Methods extends EntityMethods<State>>(
+    name: string,
+    options?: EntitiesOptions<State, Methods>,
+  ): Entities<Methods> {
+    const [checked, hosted] = [takes.entities.name(name), takes.entities.options(options as never)];
+    this.#deps.caller.begin();
+    const set =
+      hosted === undefined
+        ? this.#sharedSets.use(checked)
+        : this.#deps.keep(new EntitySet(checked, hosted, this.#deps));
+    return set as Entities<unknown> as Entities<Methods>;
   }
 
   /**
@@ -150,9 +191,9 @@ export class EntityCalls {
   }
 
   #look(limits: CallOptions): Look {
-    const { core } = this.#caller;
-    this.#caller.begin();
-    return { core, keys: this.#keys, limits: remainingLimits(core, limits) };
+    const { caller, core, keys } = this.#deps;
+    caller.begin();
+    return { core, keys, limits: remainingLimits(core, limits) };
   }
 }
 

@@ -7,9 +7,9 @@
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { entityTakes } from '../../client/arguments.ts';
 import type { Failure } from '../../client/fleet/handlers.ts';
 import { AbortWatch, abortReason } from '../../client/support/abort.ts';
+import type { entityTakes } from './arguments.ts';
 import type { Branch } from './branch.ts';
 import { type Held, keyMark, type Outcome } from './protocol.ts';
 import type { CallName, Run } from './run.ts';

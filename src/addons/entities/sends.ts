@@ -9,9 +9,9 @@
 import { hash } from 'node:crypto';
 import * as v from 'valibot';
 import { invalidInput, unlessThrown } from '../../base/errors.ts';
-import { isMethodName } from '../../client/arguments.ts';
 import { decodeValue, encodeValue } from '../../client/support/structured.ts';
 import { inSet, methodOfSend } from '../../model/entity-names.ts';
+import { isMethodName } from './arguments.ts';
 import type { Change } from './changes.ts';
 import { type Names, sortable } from './names.ts';
 import { encoded } from './protocol.ts';

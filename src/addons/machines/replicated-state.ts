@@ -7,12 +7,12 @@
 
 import { hasCode, invalidInput, QuorateError } from '../../base/errors.ts';
 import { waitAtMost } from '../../base/node-clock.ts';
-import { machineTakes, type takes } from '../../client/arguments.ts';
 import { isTemporary } from '../../client/calls/holding-loop.ts';
 import { AbortWatch, FirstAbort } from '../../client/support/abort.ts';
 import { Changes } from '../../client/support/changes.ts';
 import { type FleetDeps, reporter } from '../../client/support/fleet.ts';
 import type { CallOptions } from '../../client/types/calls.ts';
+import { machineTakes, type takes } from './arguments.ts';
 import { type CheckDeps, Checks } from './checks.ts';
 import { Ledger, newBooks, resultOf } from './ledger.ts';
 import type { MachineMetrics, StateMachine, SubmitOptions } from './machine-shapes.ts';
@@ -29,6 +29,7 @@ type Settings = ReturnType<typeof takes.machine.options> & { readonly name: stri
 
 /** A program's copy of a replicated state. */
 export class ReplicatedState implements StateMachine<object, unknown, unknown> {
+  readonly outlastsServer = true;
   readonly signal: AbortSignal;
   /** Resolves when this participant has caught up for the first time. */
   readonly opened: Promise<void>;

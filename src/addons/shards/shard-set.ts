@@ -5,7 +5,6 @@
 
 import { hash } from 'node:crypto';
 import { QuorateError } from '../../base/errors.ts';
-import { shardsTakes, type takes } from '../../client/arguments.ts';
 import { runWhileHolding } from '../../client/calls/holding-loop.ts';
 import type { Lease } from '../../client/calls/lease.ts';
 import { FirstAbort, until } from '../../client/support/abort.ts';
@@ -13,6 +12,7 @@ import { Changes } from '../../client/support/changes.ts';
 import { type FleetDeps, reporter } from '../../client/support/fleet.ts';
 import type { CallOptions, Data } from '../../client/types/calls.ts';
 import { shardKeysOf } from '../../proto/client/shard-keys.ts';
+import { shardsTakes, type takes } from './arguments.ts';
 import { otherCount, Participant } from './participant.ts';
 import type { ShardRun } from './shard-run.ts';
 import type { ShardHandler, ShardOwner, Shards, ShardsMetrics } from './shard-shapes.ts';

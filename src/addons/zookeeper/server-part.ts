@@ -1,5 +1,5 @@
 /**
- * Turns the settings for ZooKeeper's protocol into what its front end needs.
+ * Gives a server ZooKeeper's protocol: turns the settings into what its front end needs.
  */
 
 import { hash, randomBytes } from 'node:crypto';
@@ -11,6 +11,7 @@ import type { ClientPath } from '../../api/grpc/methods.ts';
 import { portOf } from '../../base/encoding/addresses.ts';
 import { checked } from '../../server/auth/certificate-files.ts';
 import { openFiles } from '../../server/process/open-files.ts';
+import type { ServerPart } from '../../server/server-part.ts';
 import type { ServerConfig } from '../../server/settings/config.ts';
 import { readSmallFile } from '../../transport/network/small-file.ts';
 import { needOfWord } from './front/monitoring.ts';
@@ -27,8 +28,29 @@ interface Given extends Omit<ZooKeeperDeps, 'hash' | 'randomBytes' | 'superDiges
   readonly sockets: number;
 }
 
-/** Creates the part of a server that serves ZooKeeper's protocol. */
-export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKeeperFront {
+/** ZooKeeper's part of one server. */
+export function zooKeeperServer(): ServerPart {
+  let saslUsers: Given['saslUsers'] = null;
+  return {
+    readFiles(config) {
+      saslUsers = readSaslUsers(config);
+    },
+    open(config, { clock, log, meters, memory, authorizer, sockets }) {
+      const given = { clock, log, meters, memory, authorizer, sockets, saslUsers };
+      const front = createZooKeeperFront(config, given);
+      return {
+        front,
+        api: (backend) => adminServerOf(config, front, backend),
+        zooKeeper: {
+          isOpen: config.zookeeperOpen,
+          accept: (socket, client) => front.accept(socket, client),
+        },
+      };
+    },
+  };
+}
+
+function createZooKeeperFront(config: ServerConfig, given: Given): ZooKeeperFront {
   const settings = {
     timeoutMillisMin: config.zookeeperTimeoutMin,
     timeoutMillisMax: config.zookeeperTimeoutMax,

@@ -3,14 +3,14 @@
  * directory. Verifying and restoring them needs no server, and neither do continuous backups.
  */
 
-import type { EtcdSummary } from '../../addons/etcd/files/etcd-file.ts';
+import { commandsParts } from '../../addons/commands-parts.ts';
 import { printable } from '../../base/text/one-line.ts';
 import { sizeText } from '../../base/text/units.ts';
 import type { BackupSummary, Reported } from '../../tools/backup/backup.ts';
 import type { RestoreArguments, RestoredCluster } from '../../tools/backup/restore-backup.ts';
 import { defined, kind } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
-import { type CommandContext, print, printJson, timeLimitOf, warn } from '../common/context.ts';
+import { print, printJson } from '../common/context.ts';
 import { UsageError } from '../common/error-text.ts';
 import { oneOf, type Values } from '../common/parameters.ts';
 import { withProgress } from '../common/progress.ts';
@@ -21,9 +21,19 @@ import {
   pointParameters,
   restoreLocation,
 } from './continuous-backups.ts';
+import { startLines, warnOfClock } from './restored-text.ts';
+import { saverOf } from './saving.ts';
+import type { Contents, Restored, SnapshotFormat } from './snapshot-format.ts';
 import { toStandardOutput, validateOutputFile, withInputFile } from './standard-streams.ts';
 
 const orInput = '; "-" is standard input';
+
+/** The formats of other systems. */
+const formats = commandsParts.flatMap((part) => part.snapshotFormat ?? []);
+const formatNames = formats.map(({ name }) => name);
+const formatsHelp = formats.map(({ name, help }) => `${name}: ${help}`).join('; ');
+const alsoOf = formatNames.map((name) => `also of ${name}, `).join('');
+const addedParameters: object = Object.assign({}, ...formats.map((one) => one.restoreParameters));
 
 const save = command({
   description: 'save a backup of the cluster',
@@ -32,7 +42,7 @@ const save = command({
     '--stale': kind.flag('what the asked server has, without asking the leader'),
     '--force': kind.flag('replace an existing file, when the new one is complete'),
     '--data <dir>': kind.name('back up this data directory of a stopped server instead'),
-    '--format <name>': oneOf(['quorate', 'etcd'])('etcd: a file from which etcd can start', {
+    '--format <name>': oneOf(['quorate', ...formatNames])(formatsHelp, {
       default: 'quorate',
     }),
   },
@@ -41,27 +51,23 @@ const save = command({
     validateTarget(file, force);
     const save = await saverOf(context, data, stale);
     const write = (path: string) =>
-      withProgress('saved', async (update) => {
+      withProgress('saved', async (update): Promise<Contents> => {
         const { reportProgress } = await import('../../server/backup/commands.ts');
         const reported = (bytes: number, total: number): void => {
           reportProgress();
           update(bytes, total);
         };
-        if (format === 'quorate') return save(path, reported);
-        const { exportEtcd } = await import('../../addons/etcd/migrate/etcd-export.ts');
-        return exportEtcd(path, (backup) => save(backup, reported), reported);
+        const other = formats.find(({ name }) => name === format);
+        if (other === undefined) return contentsOf(await save(path, reported));
+        return other.save(path, (backup) => save(backup, reported), reported);
       });
-    const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
+    const { summary, text, note } = await (file === '-' ? toStandardOutput(write) : write(file));
     const tell =
       file === '-' ? (line: string) => process.stderr.write(`${printable(line)}\n`) : print;
-    if (context.json) return void tell(JSON.stringify(summary));
+    if (context.json) return void tell(JSON.stringify({ ...summary, file }));
     const name = file === '-' ? 'standard output' : printable(file);
-    tell(`${name} contains ${summaryText(summary)}`);
-    if (!('znodes' in summary)) return;
-    tell(
-      `etcd cannot hold streams (${summary.streams}), their consumer groups, znodes ` +
-        `(${summary.znodes}), idempotency keys and the policy: they are not in the file`,
-    );
+    tell(`${name} contains ${text}`);
+    if (note !== undefined) tell(note);
   },
 });
 
@@ -70,21 +76,16 @@ const verify = command({
   parameters: { '<file>': kind.name(`backup file${orInput}`) },
   examples: ['snapshot verify monday.backup'],
   async run({ file }, context) {
-    const { verifyBackup } = await import('../../tools/backup/backup.ts');
-    const { isEtcdSnapshot, verifyEtcd } = await import('../../addons/etcd/migrate/etcd-import.ts');
-    const summary = await withInputFile(file, context, (path) =>
-      withProgress('verified', async (reported) =>
-        isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
-      ),
+    const { summary, text } = await withInputFile(file, context, (path) =>
+      withProgress('verified', (reported) => verifyFile(path, reported)),
     );
     const name = file === '-' ? 'standard input' : printable(file);
-    const text = `${name} is not damaged: it contains ${summaryText(summary)}`;
-    context.report({ ...summary, file }, text);
+    context.report({ ...summary, file }, `${name} is not damaged: it contains ${text}`);
   },
 });
 
 const restoreParameters = {
-  '<file>': kind.name(`backup file, also of etcd, or the backup-to of the servers${orInput}`),
+  '<file>': kind.name(`backup file, ${alsoOf}or the backup-to of the servers${orInput}`),
   ...pointParameters,
   '--data <dir>': kind.name('data directory to create (default: data/<id>)'),
   '-i, --id <name>': kind.name('name of the server (default: the one that made it)'),
@@ -94,12 +95,7 @@ const restoreParameters = {
     'ids of other lost clusters whose clients switch to this one',
   ),
   '--bump-revision <n>': kind.whole('raise the revision by at least this much'),
-  '--name <name>': kind.name('etcd: --id, with the data in <name>.etcd', { conflicts: ['id'] }),
-  '--data-dir <dir>': kind.name('etcd: as --data', { conflicts: ['data'] }),
-  '--initial-cluster-token <name>': kind.name('etcd: as --cluster', { conflicts: ['cluster'] }),
-  '--initial-cluster <name=url,...>': kind.name('etcd: all members, if the start names none'),
-  '--initial-advertise-peer-urls <urls>': kind.name('etcd: not needed: the start sets them'),
-  '--mark-compacted': kind.flag('etcd: not needed: lost revisions always count as compacted'),
+  ...addedParameters,
 };
 
 const restore = command({
@@ -118,16 +114,15 @@ const restore = command({
       const flags = '--to-time, --to-revision and --key-file';
       throw new UsageError(`${flags} need the backup-to of the servers: s3://…, or a directory`);
     }
-    const { restoreBackup } = await import('../../tools/backup/restore-backup.ts');
-    const restored = isContinuous
-      ? await restoreLocation(file, given, options)
+    const { restored, text, note } = isContinuous
+      ? described(await restoreLocation(file, given, options), true)
       : await withInputFile(file, context, (path) =>
-          withProgress('restored', (reported) => restoreBackup(path, options, reported)),
+          withProgress('restored', (reported) => restoreFile(path, options, reported)),
         );
     if (options.bumpRevision === undefined) warnOfClock(restored);
     if (context.json) return printJson({ ...restored, from: { ...restored.from, file } });
-    print(`${printable(restored.data)} contains ${summaryText(restored.from, isContinuous)}`);
-    print(startLines(restored).toSpliced(1, 0, clientsText(restored)).join('\n'));
+    print(`${printable(restored.data)} contains ${text}`);
+    print(startLines(restored).toSpliced(1, 0, note).join('\n'));
   },
 });
 
@@ -137,24 +132,36 @@ export const snapshot = command({
   subcommands: { save, verify, restore, ...continuousCommands },
 });
 
-/**
- * Turns the flags of `snapshot restore` into its options. If etcd's flags are used, the name and
- * the data directory have the defaults of `quorate etcd`.
- */
+/** The format of a file; null: it is of no other system, and so should be a backup. */
+async function formatOf(file: string): Promise<SnapshotFormat | null> {
+  for (const format of formats) if (await format.recognises(file)) return format;
+  return null;
+}
+
+async function verifyFile(file: string, reported: Reported): Promise<Contents> {
+  const format = await formatOf(file);
+  if (format !== null) return format.verify(file, reported);
+  const { verifyBackup } = await import('../../tools/backup/backup.ts');
+  return contentsOf(await verifyBackup(file, reported));
+}
+
+async function restoreFile(
+  file: string,
+  options: RestoreArguments,
+  reported: Reported,
+): Promise<Restored> {
+  const format = await formatOf(file);
+  if (format !== null) return format.restore(file, options, reported);
+  const { restoreBackup } = await import('../../tools/backup/restore-backup.ts');
+  return described(await restoreBackup(file, options, reported));
+}
+
+/** Turns the flags of `snapshot restore` into its options. */
 async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<RestoreArguments> {
-  const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
-  const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
-  const { initialCluster, nameOf } = await import(
-    '../../addons/etcd/migrate/etcd-cluster-flags.ts'
-  );
-  const member = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
-  const id = flags.id ?? (member && nameOf(member));
-  const data = flags.data ?? dataDir ?? (isEtcd ? `${member}.etcd` : undefined);
-  const token = flags.initialClusterToken;
-  const cluster = flags.cluster ?? (token && nameOf(token));
+  const { id, data, cluster, replace = false, replaceAlso, bumpRevision } = flags;
   const replaces = replaceAlso ?? (replace ? [] : undefined);
-  const { peers } = initialCluster(flags.initialCluster, member ?? '');
-  return defined({ id, data, cluster, replaces, peers, bumpRevision });
+  const added = await Promise.all(formats.map((format) => format.restoreOptions(flags)));
+  return Object.assign({}, ...added, defined({ id, data, cluster, replaces, bumpRevision }));
 }
 
 /**
@@ -168,72 +175,15 @@ function validateTarget(file: string, mayReplace: boolean): void {
   }
 }
 
-/**
- * Returns a function that writes a backup to a file.
- * @param data the data directory of a stopped server; undefined: request the backup from a running
- *   server
- */
-export async function saverOf(
-  { connect, limits, options, signal }: CommandContext,
-  data: string | undefined,
-  isStale = false,
-): Promise<(file: string, reported: Reported) => Promise<BackupSummary>> {
-  if (data !== undefined) {
-    const { saveStopped } = await import('../../tools/backup/stopped-backup.ts');
-    return (file, reported) => saveStopped(file, data, reported);
-  }
-  const { saveBackup } = await import('../../tools/backup/backup.ts');
-  const client = await connect();
-  const consistency = isStale ? 'stale' : 'linearizable';
-  const sent = await client.backup({ timeoutMillis: timeLimitOf(options), signal, consistency });
-  // The status must be requested after the backup, so that it comes from the server that makes the
-  // backup.
-  const { cluster, version, self, leader, lastIndex } = await client.status(limits());
-  if (leader === null && lastIndex > sent.offer.header.base.index) warnOfLogEnd(lastIndex);
-  const from = { cluster, server: self.name, version };
-  return (file, reported) => saveBackup(file, from, sent, reported);
+function contentsOf(summary: BackupSummary): Contents {
+  return { summary, text: summaryText(summary) };
 }
 
-/** Warns that a server without a leader has log entries which its backup lacks. They may have been
- * acknowledged, and no other server may be left that has them. */
-function warnOfLogEnd(lastIndex: number): void {
-  warn(
-    `this server's log goes on to entry ${lastIndex}, but it cannot tell whether those last ` +
-      'writes were committed: to save them too, stop it, and use --data DATA_DIR',
-  );
+function described(restored: RestoredCluster, isReplayed = false): Restored {
+  return { restored, text: summaryText(restored.from, isReplayed), note: clientsText(restored) };
 }
 
-/**
- * Warns if this machine's clock is behind the restored data. The new revisions may then be lower
- * than those of an earlier restore.
- */
-export function warnOfClock({ isClockBehind }: RestoredCluster<unknown>): void {
-  if (!isClockBehind) return;
-  warn(
-    "the data is ahead of this machine's clock, so revisions may be below those of an " +
-      'earlier restore: correct the clock and restore again, or use snapshot restore --bump-revision',
-  );
-}
-
-/** The lines that name a restored cluster, and say how to start it. */
-export function startLines(restored: RestoredCluster<unknown>): readonly string[] {
-  const { cluster, clusterId, server, data } = restored;
-  const start = `quorate start --id ${server} --cluster ${cluster} --data ${data}`;
-  return [
-    `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
-    ...(restored.hasAuthentication ? [authenticationText] : []),
-    `start it with your usual options:   ${printable(start)}`,
-    'then start the other servers with empty data directories and --peers set to this one',
-    'or restore the same data on each of them, and start all with --peers set to the others',
-  ];
-}
-
-const authenticationText =
-  'authentication is on: start the servers without --open, or anyone can join as a server';
-
-function clientsText({ from, revision, replaces }: RestoredCluster): string {
-  if ('format' in from)
-    return `its revisions continue at ${revision}, above all that etcd has used`;
+function clientsText({ replaces }: RestoredCluster): string {
   return replaces.length === 0
     ? 'clients of the old cluster will not use it; if it is lost, restore with --replace'
     : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
@@ -243,13 +193,8 @@ function clientsText({ from, revision, replaces }: RestoredCluster): string {
  * One line that says what a backup contains.
  * @param isReplayed the summary describes the state after replaying continuous backups, not a file
  */
-function summaryText(summary: BackupSummary | EtcdSummary, isReplayed = false): string {
+function summaryText(summary: BackupSummary, isReplayed = false): string {
   const file = `${sizeText(summary.bytes)}, SHA-256 ${summary.sha256}`;
-  if ('format' in summary) {
-    const { revision, oldestRevision, keys, leases } = summary;
-    const counts = `${counted(keys, 'key')}, ${counted(leases, 'lease')}`;
-    return `a snapshot of etcd with revisions ${oldestRevision} to ${revision}, ${counts}, ${file}`;
-  }
   const { cluster, clusterId, index, term, revision, keys, streams, leases, time } = summary;
   const whose = `cluster "${printable(cluster)}" (${clusterId.slice(0, 12)})`;
   return [

@@ -1,6 +1,6 @@
 /**
- * `quorate status`, `members`, `transfer-leader` and `console`: show the state of the cluster,
- * remove or drain a member, change the leader, or print the link to the web console.
+ * `quorate status`, `members` and `transfer-leader`: show the state of the cluster, remove or drain
+ * a member, or change the leader.
  */
 
 import { CommandError } from '../../base/errors.ts';
@@ -168,21 +168,3 @@ const transferLeader = command({
 
 /** The commands for the cluster and its members. */
 export const clusterCommands = { status, members, 'transfer-leader': transferLeader };
-
-/** The command `console`: prints the link to the web console of a server. */
-export const consoleLink = command({
-  description: 'print a link to the web console; with a secret, it works once',
-  examples: ['console', 'console -t localhost:5556'],
-  async run(_given, { connect, limits, json }) {
-    const client = await connect(anyCluster);
-    const url = new URL(await client.consoleLink(limits()));
-    if (json) return printJson({ url });
-    print(url.href);
-    if (url.hash === '' || /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname)) return;
-    const { port, hostname, protocol, hash } = url;
-    console.error(
-      'A server with a secret may reject browsers on other machines. If so, run ' +
-        `"ssh -L ${port}:${hostname}:${port} ${hostname}", and open ${protocol}//localhost:${port}/${hash}`,
-    );
-  },
-});

@@ -4,12 +4,8 @@
  */
 
 import { type Command, Option } from 'commander';
-import {
-  type Setting,
-  settingGroups,
-  settingName,
-  withoutLinks,
-} from '../../server/settings/settings.ts';
+import type { Setting } from '../../server/settings/setting.ts';
+import { settingGroups, settingName, withoutLinks } from '../../server/settings/settings.ts';
 import { kind } from '../common/arguments.ts';
 import { command } from '../common/command.ts';
 import { UsageError } from '../common/error-text.ts';

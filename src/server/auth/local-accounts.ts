@@ -24,6 +24,7 @@ import {
   thisMachine,
 } from '../../transport/port/admission.ts';
 import type { ServerConfig } from '../settings/config.ts';
+import { addedSettings } from '../settings/settings.ts';
 
 /** The number of uids of Linux. A namespace that maps them all needs no overflow uid. */
 const uidCount = 2 ** 32 - 1;
@@ -60,13 +61,13 @@ export async function admissionOf(
   const usual = thisMachine(
     await accountsOf(config, isOpenAt(config.host) ? silentLog : log, system),
   );
-  // etcd's client URLs serve every account. Its peer port, which is our main port, does not.
-  const etcdUrls = config.asEtcd && config.localAccounts.length === 0 ? config.etcdListen : [];
-  const etcdPorts = etcdUrls.map(portOf).filter((port) => port !== config.port);
+  const added = addedSettings.flatMap((part) => part.forAnyAccount?.(config) ?? []);
+  const forAll = config.localAccounts.length === 0 ? added : [];
+  const openPorts = forAll.map(portOf).filter((port) => port !== config.port);
   return (socket, answer) => {
     // The secret is read for each connection, because an empty server may get one later.
     const isForAll =
-      isOpenAt(ownHostOf(socket) ?? config.host) || etcdPorts.includes(socket.localPort ?? 0);
+      isOpenAt(ownHostOf(socket) ?? config.host) || openPorts.includes(socket.localPort ?? 0);
     (isForAll ? anyAccount(config.secret !== null) : usual)(socket, answer);
   };
 }

@@ -2,7 +2,6 @@
  * Opens the files that protect a server, and reports how it is protected.
  */
 
-import { readSaslUsers } from '../../addons/zookeeper/server-part.ts';
 import { invalidInput } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { backgroundClock, nodeClock } from '../../base/node-clock.ts';
@@ -16,11 +15,10 @@ import { Expiry } from './expiry.ts';
 import { admissionOf } from './local-accounts.ts';
 import { RevokedClients } from './revoked-clients.ts';
 
-/** A server's certificates, audit log and SASL users, with functions that report how it is
- * protected. */
+/** A server's certificates and audit log, with functions that report how it is protected. */
 export type Security = Awaited<ReturnType<typeof securityOf>>;
 
-/** Opens the files that protect a server: certificates, revocation list, SASL users and audit log.
+/** Opens the files that protect a server: certificates, revocation list and audit log.
  * @throws QuorateError if a file cannot be used */
 export async function securityOf(config: ServerConfig, log: Log) {
   const admission = await admissionOf(config, log);
@@ -36,7 +34,6 @@ export async function securityOf(config: ServerConfig, log: Log) {
     admission,
     certificates,
     expiry,
-    saslUsers: readSaslUsers(config),
     auditFile: await AuditFile.open(config.auditLog, { clock: nodeClock, log }),
     status: (): SecurityStatus => {
       const open = openness({ ...config, metricsListen: moved });

@@ -10,6 +10,7 @@ import type { Log } from '../../base/log.ts';
 import type { ReplicaApi } from '../../serving/api.ts';
 import type { NetworkSecret } from '../../transport/network/network-secret.ts';
 import type { SettingValues } from '../settings/settings.ts';
+import { addedListeners, addedSettings } from '../settings/settings.ts';
 
 interface Exposed extends Omit<SettingValues, 'listen'> {
   readonly host: string;
@@ -18,29 +19,24 @@ interface Exposed extends Omit<SettingValues, 'listen'> {
   readonly hidesAccounts?: boolean;
 }
 
-/** What an unauthenticated client could do at the address of each setting. */
-const dangers = {
-  listen: 'join, read and write',
-  'etcd-listen': 'read and write',
-  'zookeeper-listen': 'read and write',
-  'metrics-listen': 'see the status and the metrics',
-} as const;
+/** What an unauthenticated client could do at the address of a setting. */
+function dangerAt(setting: string): string {
+  if (setting === 'listen') return 'join, read and write';
+  return setting === 'metrics-listen' ? 'see the status and the metrics' : 'read and write';
+}
 
 /** The first listen setting, with its host, at which other machines are served without
  * authentication; null: there is none. */
-function unprotected(config: Exposed): readonly [keyof typeof dangers, host: string] | null {
+function unprotected(config: Exposed): readonly [setting: string, host: string] | null {
   if (config.secret !== null) return null;
   if (!isLoopbackHost(config.host)) return ['listen', config.host];
-  const withoutTrust = (addresses: readonly string[]): readonly string[] =>
-    config.trustedCaFile === null ? addresses.map(hostOf) : [];
   const needsCertificate = config.metricsTls && config.trustedCaFile !== null;
-  const further = [
-    ['etcd-listen', withoutTrust(config.etcdListen)],
-    ['zookeeper-listen', withoutTrust(config.zookeeperListen)],
-    ['metrics-listen', (needsCertificate ? config.plainMetrics : config.metricsListen).map(hostOf)],
-  ] as const;
-  for (const [setting, hosts] of further) {
-    const host = hosts.find((each) => !isLoopbackHost(each));
+  const further = {
+    ...(config.trustedCaFile === null && addedListeners(config)),
+    'metrics-listen': needsCertificate ? config.plainMetrics : config.metricsListen,
+  };
+  for (const [setting, addresses] of Object.entries(further)) {
+    const host = addresses.map(hostOf).find((each) => !isLoopbackHost(each));
     if (host !== undefined) return [setting, host];
   }
   return null;
@@ -60,7 +56,7 @@ export function validateExposure(config: Exposed): string | null {
   const [setting, host] = unprotected(config) ?? [];
   if (setting === undefined || config.open) return null;
   return (
-    `${setting}: other machines can reach ${host}, so anyone there could ${dangers[setting]}: ` +
+    `${setting}: other machines can reach ${host}, so anyone there could ${dangerAt(setting)}: ` +
     'restart the server, which then uses a secret, or allow this with --open'
   );
 }
@@ -70,13 +66,12 @@ export function openness(config: Exposed): string | null {
   const [setting, host] = unprotected(config) ?? [];
   if (setting !== undefined) {
     const despite = config.trustedCaFile === null ? '' : ' without a certificate';
-    return `anyone who can reach ${host} (${setting}) can ${dangers[setting]}${despite}`;
+    return `anyone who can reach ${host} (${setting}) can ${dangerAt(setting)}${despite}`;
   }
   if (config.open && config.secret === null) {
-    return `every account of this machine can ${dangers.listen}`;
+    return `every account of this machine can ${dangerAt('listen')}`;
   }
-  if (!config.zookeeperOpen) return null;
-  return "anyone who can reach this server can use ZooKeeper's protocol: only ACLs protect znodes";
+  return addedSettings.flatMap((part) => part.openness?.(config) ?? [])[0] ?? null;
 }
 
 /** The warning about unauthenticated access that a server logs at each start; null: none is

@@ -17,7 +17,8 @@ import { readSecretFile } from '../../transport/network/secret-file.ts';
 import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.ts';
 import { nearVariables, variableOf } from './near-variables.ts';
 import { hasPeers } from './seed-sources.ts';
-import { type Setting, type SettingValues, settingName, settings } from './settings.ts';
+import type { Setting } from './setting.ts';
+import { addedSettings, type SettingValues, settingName, settings } from './settings.ts';
 
 /** A checked server configuration: the settings of docs/reference/configuration.md, in camel case.
  * Times are milliseconds, and sizes are bytes. */
@@ -268,12 +269,7 @@ function validateCombinations(config: ServerConfig): string[] {
     errors.push(`metrics-listen: port ${port} is that of listen: choose another`);
   }
   errors.push(...validateBackups(config), ...validateTls(config));
-  if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
-    errors.push('zookeeper-timeout-max is below zookeeper-timeout-min');
-  }
-  if (config.autoCompactionMode === 'revision' && /\D/.test(config.autoCompactionRetention)) {
-    errors.push('auto-compaction-retention: with mode revision, give a number of revisions');
-  }
+  errors.push(...addedSettings.flatMap((part) => part.validate?.(config) ?? []));
   if (config.voters % 2 === 0) errors.push(`voters (${config.voters}) should be odd`);
   if (config.role === 'replica' && (config.leader || config.expect !== null)) {
     errors.push('a replica does not vote, so it creates no cluster: omit expect and leader');

@@ -2,19 +2,13 @@
  * Turns the settings for gRPC and JSON into what the transport and the front ends need.
  */
 
-import { hash, randomInt } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { createServer } from 'node:https';
-import { etcdStorage } from '../../addons/etcd/files/etcd-storage.ts';
-import { etcdApi } from '../../addons/etcd/front/etcd-api.ts';
-import type { StoreFile } from '../../addons/etcd/front/etcd-context.ts';
-import type { Api, Backend } from '../../api/common/api.ts';
 import type { MetricsTls } from '../../api/metrics/http-front.ts';
-import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.ts';
 import { hostOf } from '../../base/encoding/addresses.ts';
 import { invalidInput } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { nodeClock } from '../../base/node-clock.ts';
-import { mebibyte } from '../../base/text/units.ts';
 import {
   type Certificates,
   clientPathOf,
@@ -22,37 +16,17 @@ import {
 } from '../../transport/port/http-access.ts';
 import { readCertificates } from '../auth/certificate-files.ts';
 import type { ServerConfig } from './config.ts';
-import { memoryBudget } from './memory-budget.ts';
+import { addedListeners } from './settings.ts';
 
 /** SHA-256 of a text. The cluster and member ids that etcd's clients see are derived with it. */
 export function hashText(text: string): Uint8Array {
   return hash('sha256', text, 'buffer');
 }
 
-/** The APIs that a server offers by gRPC and JSON. */
-export function apisOf(
-  config: ServerConfig,
-  backend: Backend,
-  storeFile: () => StoreFile | null,
-  options: QuorateOptions,
-): readonly Api[] {
-  const etcd = etcdApi(backend, {
-    hash: hashText,
-    random: () => randomInt(2 ** 47),
-    progressMillis: config.watchProgressNotifyInterval,
-    txnOpsMax: config.maxTxnOps,
-    requestBytesMax: config.maxRequestBytes,
-    responseBytesMax: Math.min(memoryBudget(config.memoryBytesMax).clients / 8, 64 * mebibyte),
-    storage: etcdStorage,
-    storeFile,
-  });
-  return [etcd, quorateApi(backend, options)];
-}
-
 /** The names of this server that HTTP requests may use. */
 export function hostNamesOf(config: ServerConfig): readonly string[] {
-  const { host, advertise, etcdListen, metricsListen, allowHost } = config;
-  const named = [...advertise, ...etcdListen, ...config.zookeeperListen, ...metricsListen];
+  const { host, advertise, metricsListen, allowHost } = config;
+  const named = [...advertise, ...Object.values(addedListeners(config)).flat(), ...metricsListen];
   const all = [host, ...named.map(hostOf), ...allowHost];
   return all.map((name) => name.toLowerCase());
 }

@@ -4,7 +4,6 @@
  */
 
 import * as v from 'valibot';
-import { addressOf } from '../../addons/etcd/front/listed-members.ts';
 import { isPlain } from '../../base/arguments.ts';
 import { addressesMax } from '../../base/encoding/address-list.ts';
 import {
@@ -14,7 +13,6 @@ import {
   parseTypedAddress,
 } from '../../base/encoding/addresses.ts';
 import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.ts';
-import { listingLimits } from '../../state/commands/cluster-commands.ts';
 import { type Tags, whyNoTags } from '../../wire/status/tags.ts';
 
 /** A kind of value that a setting can have, such as a duration or a file: how it is parsed, and how
@@ -39,7 +37,7 @@ const trimmed = v.pipe(v.string(), v.trim());
 
 /** Wraps a schema for text, so that it takes any value, converted to text. Its error message quotes
  * that text, and continues with `complaint`. */
-function quoting<Value>(complaint: string, schema: v.GenericSchema<string, Value>) {
+export function quoting<Value>(complaint: string, schema: v.GenericSchema<string, Value>) {
   const withMessage = v.lazy((text) => v.message(schema, `"${text}" ${complaint}`));
   return v.pipe(anyText, withMessage);
 }
@@ -160,16 +158,6 @@ export function size(min: number, max: number, unitBytes = 1): SettingKind<numbe
   return { placeholder: unitBytes === 1 ? 'size' : 'n', range, schema };
 }
 
-/** The kind of `auto-compaction-retention`: a number or a time. The value stays text, because
- * `auto-compaction-mode` decides what a number means. */
-export const retention: SettingKind<string> = {
-  placeholder: 'n',
-  schema: quoting(
-    'is not a number, or a time such as 30m',
-    v.custom<string>((text) => parseDuration(String(text), 1) !== null),
-  ),
-};
-
 const commaSeparated = v.pipe(
   v.unknown(),
   v.transform((raw): unknown[] => {
@@ -239,19 +227,6 @@ export const accounts: SettingKind<readonly string[]> = {
     ),
   ),
 };
-
-const url = v.pipe(
-  v.string(),
-  v.maxBytes(listingLimits.urlBytes),
-  v.check((text) => addressOf(text) !== null),
-);
-
-/** A list of URLs that etcd's clients get from `MemberList`. */
-export const urls = listOf(
-  { placeholder: 'url', schema: quoting('is not a URL such as http://10.0.0.4:2379', url) },
-  listingLimits.urls,
-  'URLs',
-);
 
 /** A schema that reads text as a host and a port.
  * @param defaults for the parts that the text omits */

@@ -10,15 +10,16 @@ import { readInTime } from '../auth/watched-files.ts';
 import { publicKeysIn } from '../backup/backup-keys.ts';
 import type { ServerConfig } from './config.ts';
 import { hashText } from './http-settings.ts';
-import { settingName, settings } from './settings.ts';
+import { addedSettings, settingName, settings } from './settings.ts';
 
 /** The settings for which the summary only says whether they differ from the default, without their
  * value. Paths may differ between machines, and even a hash of a digest would help to guess its
  * password. */
 const switches = [
   ...['tls', 'requireClientCert', 'autoTls', 'certFile', 'trustedCaFile', 'clientCrlFile'],
-  ...['certUsers', 'auditLog', 'zookeeperOpen', 'zookeeperSuperDigest', 'zookeeperJaasFile'],
-] as const;
+  ...['certUsers', 'auditLog'],
+  ...addedSettings.flatMap((part) => part.switches ?? []),
+] as readonly (keyof ServerConfig & keyof typeof settings)[];
 
 /** How much of a value's hash goes into the summary, bytes: enough to tell the values within one
  * cluster apart. */

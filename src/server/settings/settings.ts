@@ -1,17 +1,18 @@
 /**
- * Every setting of a server, once: its name, kind, default and description. From this table come
- * the type `ServerConfig` and its comments in the published types, the checks, the flags, variables
- * and YAML keys, the help of `quorate start`, and the tables in docs/reference/configuration.md
- * (`make fix`).
+ * Every setting of a server, once: its name, kind, default and description. Those of the add-ons
+ * are in their folders. From this table come the type `ServerConfig` and its comments in the
+ * published types, the checks, the flags, variables and YAML keys, the help of `quorate start`, and
+ * the tables in docs/reference/configuration.md (`make fix`).
  *
  * The command line loads this file for its help, so it must not import the server.
  */
 
-import * as v from 'valibot';
-import { commandBytesMax, keyHistorySetting } from '../../base/limits.ts';
+import { settingsParts } from '../../addons/settings-parts.ts';
+import { commandBytesMax } from '../../base/limits.ts';
 import { formatSize, mebibyte } from '../../base/text/units.ts';
-import { recordBytesMaxDefault, txnOpsMax } from '../../model/limits.ts';
+import { recordBytesMaxDefault } from '../../model/limits.ts';
 import { serverRoles } from '../../transport/messages/member-record.ts';
+import { dayMillis, type Settings, setting, type ValuesOf } from './setting.ts';
 import {
   accounts,
   advertised,
@@ -28,57 +29,21 @@ import {
   peers,
   pointInTime,
   portDefault,
-  retention,
-  type SettingKind,
   serverCount,
   shellCommand,
   size,
   tags,
   text,
-  urls,
   whole,
   yesOrNo,
 } from './setting-kinds.ts';
+import type { SettingsPart } from './settings-part.ts';
 
 /** The name of a cluster whose servers were given none. */
 export const clusterNameDefault = 'quorate';
 
-/** What people are told about a setting. The texts are Markdown, with links relative to docs. */
-interface Description {
-  /** A few words for `--help`. For a flag that begins with `--no-`, "do not" is put before them. */
-  readonly help: string;
-  /** More sentences for the reference page and for editors. */
-  readonly details?: string;
-  /** The letter of the short flag. */
-  readonly short?: string;
-  /** The default in words, if it is not a fixed value. */
-  readonly byDefault?: string | undefined;
-}
-
-/** The definition of one setting: its kind of value, its description and its default. */
-export interface Setting<Value = unknown> extends SettingKind<unknown>, Description {
-  /** The default: the value if no flag, variable or file gives one. */
-  readonly fallback: Value;
-}
-
-/** Defines a setting.
- * @param initial the default as people would write it; null or an empty list: there is none */
-function setting<Value, Initial extends string | null | readonly never[]>(
-  kind: SettingKind<Value>,
-  initial: Initial,
-  description: Description,
-): Setting<Value | Extract<Initial, null>> {
-  const isText = typeof initial === 'string';
-  const fallback = (isText ? v.parse(kind.schema, initial) : initial) as Value;
-  return { ...kind, fallback, byDefault: isText ? initial : undefined, ...description };
-}
-
-/** Default ports: for Prometheus, of etcd and of ZooKeeper. */
+/** The default port for Prometheus. */
 const metricsPortDefault = 9464;
-const etcdPort = 2379;
-const zooKeeperPort = 2181;
-
-const dayMillis = 86_400_000;
 
 const server = {
   id: setting(name, 'server1', {
@@ -227,9 +192,6 @@ const security = {
 };
 
 const monitoring = {
-  console: setting(oneOf('mode', ['off', 'read', 'write']), 'read', {
-    help: 'what the [web console](../guides/console.md#allow-changes) may do',
-  }),
   metricsListen: setting(listeners(metricsPortDefault), [], {
     help: 'serve [metrics, health and status](../guides/monitoring.md) over HTTP here',
     details: '`:9464` is port 9464 on 127.0.0.1',
@@ -243,69 +205,6 @@ const monitoring = {
   logFormat: setting(oneOf('format', ['text', 'json']), null, {
     help: 'format of the [log](cli.md#start)',
     byDefault: 'text on a terminal, else JSON',
-  }),
-};
-
-const etcd = {
-  etcdListen: setting(listeners(etcdPort), [], {
-    help: "also serve [etcd's API](etcd.md), [gRPC and JSON](grpc.md) here, such as `:2379`",
-    details: 'Without a host, 127.0.0.1',
-  }),
-  oldEtcdClients: setting(yesOrNo, 'no', {
-    help: "also serve [Go's etcd clients 3.4 and 3.5.0](../guides/troubleshooting.md#an-old-etcd-client-fails)",
-    details: 'All calls over HTTP/2 then cost more CPU time',
-  }),
-  watchProgressNotifyInterval: setting(duration(100, dayMillis), '10m', {
-    help: 'time between progress notifications for watches that ask for them',
-  }),
-  advertiseClientUrls: setting(urls, [], {
-    help: "client URLs that [etcd's `MemberList`](etcd.md#members) shows",
-    byDefault: 'from `etcd-listen` and `advertise`',
-  }),
-  advertisePeerUrls: setting(urls, [], {
-    help: "peer URLs that [etcd's `MemberList`](etcd.md#members) shows",
-    byDefault: 'from `advertise`',
-  }),
-  maxTxnOps: setting(whole(1, txnOpsMax), '128', { help: 'most operations in a transaction' }),
-  maxRequestBytes: setting(size(1, commandBytesMax), '1.5MiB', { help: 'largest write' }),
-  autoCompactionMode: setting(oneOf('mode', ['periodic', 'revision']), 'periodic', {
-    help: 'how the leader compacts the history of keys',
-  }),
-  autoCompactionRetention: setting(retention, '0', {
-    help: 'history that a compaction keeps; 0: do not compact',
-    details:
-      'With `periodic`: a time such as `30m`, or a number of hours. ' +
-      'With `revision`: a number of revisions',
-  }),
-  historyMib: setting(size(keyHistorySetting.least, keyHistorySetting.most, mebibyte), null, {
-    help: '[limit of the history](etcd.md#history) of keys, if the policy sets none',
-    details: 'The leader puts it into the policy once the cluster is used',
-    byDefault: `the policy's ${keyHistorySetting.initial}`,
-  }),
-};
-
-const zooKeeper = {
-  zookeeperListen: setting(listeners(zooKeeperPort), [], {
-    help: "also serve ZooKeeper's clients here, such as `:2181`",
-    details: 'Without a host, 127.0.0.1',
-  }),
-  zookeeperOpen: setting(yesOrNo, 'no', {
-    help: "serve ZooKeeper's clients [without secret or certificate](zookeeper.md#security)",
-  }),
-  zookeeperTimeoutMin: setting(duration(1000, 2 ** 31 - 1), '4s', {
-    help: 'shortest session timeout: `minSessionTimeout`',
-  }),
-  zookeeperTimeoutMax: setting(duration(1000, 2 ** 31 - 1), '40s', {
-    help: 'longest session timeout: `maxSessionTimeout`',
-  }),
-  zookeeperRequestBytesMax: setting(size(1024, 4_000_000), '1048575', {
-    help: 'longest request: `jute.maxbuffer`',
-  }),
-  zookeeperSuperDigest: setting(text('user:hash', 'user:hash', /^[^:]*:[\w+/]{27}=$/), null, {
-    help: 'the `user:hash` that no ACL restricts: `superDigest`',
-  }),
-  zookeeperJaasFile: setting(file, null, {
-    help: "ZooKeeper's JAAS file, with the users for SASL DIGEST-MD5",
   }),
 };
 
@@ -403,36 +302,47 @@ const backups = {
   }),
 };
 
+/** What the add-ons offer to the settings. */
+export const addedSettings: readonly SettingsPart[] = settingsParts;
+
+const { Monitoring: addedMonitoring, ...addedGroups } = Object.fromEntries(
+  addedSettings.map((part) => [part.heading, part.settings]),
+);
+
 /** The settings under their headings in the help and in the reference page. */
-export const settingGroups: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
+export const settingGroups: Readonly<Record<string, Settings>> = {
   'Server and cluster': server,
   Network: network,
   Security: security,
-  Monitoring: monitoring,
-  "etcd's API": etcd,
-  "ZooKeeper's protocol": zooKeeper,
+  Monitoring: { ...addedMonitoring, ...monitoring },
+  ...addedGroups,
   'Elections and members': elections,
   'Storage and memory': storage,
   Backups: backups,
 };
 
+/** The settings of all parts in a list. */
+type SettingsOf<Parts> = Parts extends readonly [{ settings: infer First }, ...infer Rest]
+  ? First & SettingsOf<Rest>
+  : unknown;
+
 /** All settings, by their names in camel case. */
-export const settings = {
-  ...server,
-  ...network,
-  ...security,
-  ...monitoring,
-  ...etcd,
-  ...zooKeeper,
-  ...elections,
-  ...storage,
-  ...backups,
-};
+export const settings: typeof server &
+  typeof network &
+  typeof security &
+  typeof monitoring &
+  SettingsOf<typeof settingsParts> &
+  typeof elections &
+  typeof storage &
+  typeof backups = Object.assign({}, ...Object.values(settingGroups));
 
 /** The checked value of each setting. Times are milliseconds, and sizes are bytes. */
-export type SettingValues = {
-  readonly [Name in keyof typeof settings]: (typeof settings)[Name]['fallback'];
-};
+export type SettingValues = ValuesOf<typeof settings>;
+
+/** The addresses at which the add-ons have a server serve clients, by the flag that gives them. */
+export function addedListeners(values: object): Readonly<Record<string, readonly string[]>> {
+  return Object.assign({}, ...addedSettings.map((part) => part.listeners?.(values)));
+}
 
 /** Converts a setting's name from camel case to the form in files and flags, such as
  * `log-level`. */

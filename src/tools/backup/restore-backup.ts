@@ -1,5 +1,5 @@
 /**
- * Creates a data directory from a backup or an etcd snapshot, for the first server of a new
+ * Creates a data directory from a backup or from imported data, for the first server of a new
  * cluster. The new cluster continues with the data that clients had stored in the old cluster. The
  * directory gets the same kind of bootstrap record as any server that creates a cluster alone, and
  * its log begins at the backup's state (storage/offline/new-directory.ts). The backup may be
@@ -12,9 +12,6 @@
 
 import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
-import type { EtcdSummary } from '../../addons/etcd/files/etcd-file.ts';
-import { BulkRows } from '../../addons/etcd/migrate/bulk-rows.ts';
-import { importEtcd, isEtcdSnapshot } from '../../addons/etcd/migrate/etcd-import.ts';
 import { invalidInput, QuorateError } from '../../base/errors.ts';
 import type { Store } from '../../base/store.ts';
 import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.ts';
@@ -81,7 +78,7 @@ export interface RestoreArguments {
 }
 
 /** A new cluster, ready for its first start. */
-export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
+export interface RestoredCluster<From = BackupSummary> {
   readonly from: From;
   readonly cluster: string;
   readonly clusterId: string;
@@ -114,7 +111,6 @@ export async function restoreBackup(
   checkArguments(options);
   return await withMigratedBackup(file, parent, reported, (present, original) => {
     const read = async (store: Store | undefined): Promise<Source> => {
-      if (isEtcdSnapshot(file)) return fromEtcd(file, options, reported, store);
       const { summary, machine } = await readWhole(present, reported, store);
       return sourceOf(present, { summary: { ...summary, ...original }, machine }, options);
     };
@@ -204,22 +200,6 @@ export function sourceOf(
   const replaces = replacedIn(options, machine, { clusterId: from.clusterId, sharedIndex });
   machine.beginAnew(bumpedFloor(floorAt(Date.now()), from.revision, options.bumpRevision ?? 0));
   return { from, machine, origin, fingerprint: from.sha256, names, replaces, backup: file };
-}
-
-async function fromEtcd(
-  file: string,
-  options: RestoreArguments,
-  reported: Reported,
-  store: Store | undefined,
-): Promise<Source> {
-  if (options.replaces !== undefined) {
-    const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
-    throw invalidInput(`${message}: omit --replace and --replace-also`);
-  }
-  const rows = new BulkRows(store);
-  const { summary: from, machine } = await importEtcd(file, reported, rows, options.bumpRevision);
-  const origin = `etcd at revision ${from.revision}`;
-  return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };
 }
 
 /** Returns the clusters that the new cluster replaces; none if the new cluster is only a copy. */

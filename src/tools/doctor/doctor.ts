@@ -3,7 +3,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { readSaslUsers } from '../../addons/zookeeper/server-part.ts';
+import { serverParts } from '../../addons/server-parts.ts';
 import { formatAddress } from '../../base/encoding/addresses.ts';
 import { silentLog } from '../../base/log.ts';
 import { sourceMillisMax } from '../../cluster/discovery/seeds.ts';
@@ -65,12 +65,12 @@ export async function* examine(
   yield* checkCluster(isOwnChecked ? [here, ...answers] : answers, targets);
 }
 
-/** Checks that a server can read its certificates and its JAAS file. */
+/** Checks that a server can read its certificates, and the files of its add-ons. */
 async function checkCredentials(config: ServerConfig): Promise<readonly Finding[]> {
   try {
     // With `tls`, a server that is given no secret makes or finds one.
     await certificatesOf(new ServerSecret(config, silentLog).config, silentLog);
-    readSaslUsers(config);
+    for (const create of serverParts) create().readFiles?.(config);
     return [];
   } catch (error) {
     return [finding('settings', 'problem', (error as Error).message)];

@@ -10,10 +10,10 @@ import * as assert from 'uvu/assert';
 import { etcdStorage } from '../../../src/addons/etcd/files/etcd-storage.ts';
 import { BulkRows } from '../../../src/addons/etcd/migrate/bulk-rows.ts';
 import { importEtcd } from '../../../src/addons/etcd/migrate/etcd-import.ts';
+import { restoreEtcd } from '../../../src/addons/etcd/migrate/etcd-restore.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { Rng } from '../../../src/base/rng.ts';
 import { MachineRestoring } from '../../../src/state/restoring.ts';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.ts';
 import { withStoreIn } from '../../../src/tools/temporary-store.ts';
 import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
@@ -61,7 +61,7 @@ testWithEtcd('keys, history and leases are those of etcd, and revisions only ris
     await theirs.put('lost', '');
 
     const data = `${directory}/quorate`;
-    const { revision } = await restoreBackup(`${directory}/db`, { data, ...small }, quiet);
+    const { revision } = await restoreEtcd(`${directory}/db`, { data, ...small }, quiet);
     await using server = await createTestServer({ data });
     using ours = new Contents(server.addresses[0] as string);
     assert.is(await ours.keys(), await theirs.keys(last));
@@ -84,7 +84,7 @@ testWithEtcd('keys or values beyond the limits are rejected', () =>
     const data = `${directory}/quorate`;
     const restore = async (words = {}): Promise<string> => {
       await etcd.ctl('snapshot', 'save', `${directory}/db`);
-      return rejection(restoreBackup(`${directory}/db`, { data, ...small, ...words }, quiet));
+      return rejection(restoreEtcd(`${directory}/db`, { data, ...small, ...words }, quiet));
     };
     await theirs.put(`long\n${'k'.repeat(2 ** 21 - 4)}`, '');
     assert.match(

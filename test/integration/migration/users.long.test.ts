@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { restoreEtcd } from '../../../src/addons/etcd/migrate/etcd-restore.ts';
 import { type MirrorState, mirror } from '../../../src/addons/etcd/migrate/mirror.ts';
 import { connect } from '../../../src/client/connect.ts';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.ts';
 import { AuthClient, bytes } from '../../support/etcd/auth-client.ts';
 import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
@@ -50,7 +50,7 @@ testWithEtcd('users have the same passwords and permissions there, and back', ()
     );
 
     const data = `${directory}/quorate`;
-    await restoreBackup(`${directory}/there`, { data, segmentBytesMax: 1 << 20 }, () => undefined);
+    await restoreEtcd(`${directory}/there`, { data, segmentBytesMax: 1 << 20 }, () => undefined);
     await using server = await createTestServer({
       data,
       bcryptCost: 4,

@@ -4,10 +4,10 @@
  * late, and it can learn late of new owners.
  */
 
+import { takes } from '../../../src/addons/entities/arguments.ts';
 import { EntitySet } from '../../../src/addons/entities/entity-set.ts';
 import type { Entities } from '../../../src/addons/entities/entity-shapes.ts';
 import { Rng } from '../../../src/base/rng.ts';
-import { takes } from '../../../src/client/arguments.ts';
 import type { KeyCalls } from '../../../src/client/calls/key-calls.ts';
 import { type Client, createClient } from '../../../src/client/client.ts';
 import { ClientCore } from '../../../src/client/core.ts';

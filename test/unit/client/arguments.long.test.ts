@@ -7,11 +7,10 @@
 import { runInNewContext } from 'node:vm';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { EntityCalls } from '../../../src/addons/entities/library-part.ts';
+import { libraryParts } from '../../../src/addons/library-parts.ts';
 import { QuorateError } from '../../../src/base/errors.ts';
 import { leadershipTakes, takes } from '../../../src/client/arguments.ts';
 import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.ts';
-import { FleetCalls } from '../../../src/client/calls/fleet-calls.ts';
 import { GroupCalls } from '../../../src/client/calls/group-calls.ts';
 import { KeyCalls } from '../../../src/client/calls/key-calls.ts';
 import type { Lease } from '../../../src/client/calls/lease.ts';
@@ -65,7 +64,7 @@ test('every method of a client is described, its arguments in their order', () =
   const others = ['address', 'clusterId', 'name', 'close', 'readLog', ...internal, ...messages];
   const client = world().cluster.client();
   const methods = Object.keys(client).filter((name) => !others.includes(name));
-  assert.equal(Object.keys(takes).sort(), methods.sort());
+  assert.equal(calls.map(([name]) => name).sort(), methods.sort());
   const classes = [
     StreamCalls,
     KeyCalls,
@@ -73,8 +72,7 @@ test('every method of a client is described, its arguments in their order', () =
     LockCalls,
     GroupCalls,
     DeadLetterCalls,
-    FleetCalls,
-    EntityCalls,
+    ...libraryParts,
     OperatorCalls,
   ];
   for (const [name, call] of [...calls, ['proclaim', leadershipTakes.proclaim] as const]) {

@@ -2,7 +2,12 @@
  * Wrong arguments for every call of the library, made from the description by which the calls read.
  */
 
-import { takes } from '../../../src/client/arguments.ts';
+import { takes as ofEntities } from '../../../src/addons/entities/arguments.ts';
+import { takes as ofMachines } from '../../../src/addons/machines/arguments.ts';
+import { takes as ofShards } from '../../../src/addons/shards/arguments.ts';
+import { takes as ofService } from '../../../src/client/arguments.ts';
+
+const takes = { ...ofService, ...ofEntities, ...ofMachines, ...ofShards };
 
 type Reader = ((given: unknown) => unknown) & { readonly names?: readonly string[] };
 

@@ -3,7 +3,7 @@
  * Both kinds have the order of the entities' keys.
  */
 
-import type { takes } from '../../../client/arguments.ts';
+import type { takes } from '../arguments.ts';
 import type { EntityPage } from '../entity-view-shapes.ts';
 import { endOfPrefix, idOf, type Names } from '../names.ts';
 import { hasFailed } from '../sends.ts';

@@ -4,6 +4,7 @@
  */
 
 import { type Handlers, principalOf } from '../../../api/auth/guarded-calls.ts';
+import { addressOf } from '../../../api/common/announced-members.ts';
 import { statusFor } from '../../../api/common/api.ts';
 import type { Call, ClientPath } from '../../../api/grpc/methods.ts';
 import {
@@ -28,7 +29,7 @@ import type { Writable } from '../../../wire/protobuf.ts';
 import { memberReference } from '../../../wire/status/member-reference.ts';
 import type { EtcdContext } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
-import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.ts';
+import { idOf, type ListedMember, listedMembers } from './listed-members.ts';
 
 type ListCall = Call<MemberListResponse>;
 

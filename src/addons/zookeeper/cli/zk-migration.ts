@@ -5,7 +5,8 @@
 import { tmpdir } from 'node:os';
 import type { Store } from '../../../base/store.ts';
 import { printable } from '../../../base/text/one-line.ts';
-import { saverOf, startLines, warnOfClock } from '../../../cli/backup/snapshot.ts';
+import { startLines, warnOfClock } from '../../../cli/backup/restored-text.ts';
+import { saverOf } from '../../../cli/backup/saving.ts';
 import { kind } from '../../../cli/common/arguments.ts';
 import { command } from '../../../cli/common/command.ts';
 import { print, printJson } from '../../../cli/common/context.ts';

@@ -8,11 +8,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { buildProgram } from '../../../../src/cli/program.ts';
 import { optionOf } from '../../../../src/cli/server/start.ts';
-import {
-  type Setting,
-  settingGroups,
-  settingName,
-} from '../../../../src/server/settings/settings.ts';
+import type { Setting } from '../../../../src/server/settings/setting.ts';
+import { settingGroups, settingName } from '../../../../src/server/settings/settings.ts';
 
 const pagePath = 'docs/reference/configuration.md';
 

@@ -1,0 +1,11 @@
+/**
+ * What the command line has for entities.
+ */
+
+import type { CommandsPart } from '../../cli/commands-part.ts';
+import { entities } from './cli/entity-commands.ts';
+
+/** The commands for entities, by their heading in the help. */
+export const entityCommands: CommandsPart = {
+  commands: { Programs: { entities } },
+};

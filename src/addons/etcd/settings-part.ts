@@ -1,0 +1,103 @@
+/**
+ * The settings of etcd's API.
+ */
+
+import * as v from 'valibot';
+import { addressOf } from '../../api/common/announced-members.ts';
+import { commandBytesMax, keyHistorySetting } from '../../base/limits.ts';
+import { mebibyte, parseDuration } from '../../base/text/units.ts';
+import { txnOpsMax } from '../../model/limits.ts';
+import { dayMillis, setting, type ValuesOf } from '../../server/settings/setting.ts';
+import {
+  duration,
+  listeners,
+  listOf,
+  oneOf,
+  quoting,
+  type SettingKind,
+  size,
+  whole,
+  yesOrNo,
+} from '../../server/settings/setting-kinds.ts';
+import type { SettingsPart } from '../../server/settings/settings-part.ts';
+import { listingLimits } from '../../state/commands/cluster-commands.ts';
+
+/** The default port of etcd. */
+const etcdPort = 2379;
+
+/** The kind of `auto-compaction-retention`: a number or a time. The value stays text, because
+ * `auto-compaction-mode` decides what a number means. */
+const retention: SettingKind<string> = {
+  placeholder: 'n',
+  schema: quoting(
+    'is not a number, or a time such as 30m',
+    v.custom<string>((text) => parseDuration(String(text), 1) !== null),
+  ),
+};
+
+const url = v.pipe(
+  v.string(),
+  v.maxBytes(listingLimits.urlBytes),
+  v.check((text) => addressOf(text) !== null),
+);
+
+/** A list of URLs that etcd's clients get from `MemberList`. */
+const urls = listOf(
+  { placeholder: 'url', schema: quoting('is not a URL such as http://10.0.0.4:2379', url) },
+  listingLimits.urls,
+  'URLs',
+);
+
+const settings = {
+  etcdListen: setting(listeners(etcdPort), [], {
+    help: "also serve [etcd's API](etcd.md), [gRPC and JSON](grpc.md) here, such as `:2379`",
+    details: 'Without a host, 127.0.0.1',
+  }),
+  oldEtcdClients: setting(yesOrNo, 'no', {
+    help: "also serve [Go's etcd clients 3.4 and 3.5.0](../guides/troubleshooting.md#an-old-etcd-client-fails)",
+    details: 'All calls over HTTP/2 then cost more CPU time',
+  }),
+  watchProgressNotifyInterval: setting(duration(100, dayMillis), '10m', {
+    help: 'time between progress notifications for watches that ask for them',
+  }),
+  advertiseClientUrls: setting(urls, [], {
+    help: "client URLs that [etcd's `MemberList`](etcd.md#members) shows",
+    byDefault: 'from `etcd-listen` and `advertise`',
+  }),
+  advertisePeerUrls: setting(urls, [], {
+    help: "peer URLs that [etcd's `MemberList`](etcd.md#members) shows",
+    byDefault: 'from `advertise`',
+  }),
+  maxTxnOps: setting(whole(1, txnOpsMax), '128', { help: 'most operations in a transaction' }),
+  maxRequestBytes: setting(size(1, commandBytesMax), '1.5MiB', { help: 'largest write' }),
+  autoCompactionMode: setting(oneOf('mode', ['periodic', 'revision']), 'periodic', {
+    help: 'how the leader compacts the history of keys',
+  }),
+  autoCompactionRetention: setting(retention, '0', {
+    help: 'history that a compaction keeps; 0: do not compact',
+    details:
+      'With `periodic`: a time such as `30m`, or a number of hours. ' +
+      'With `revision`: a number of revisions',
+  }),
+  historyMib: setting(size(keyHistorySetting.least, keyHistorySetting.most, mebibyte), null, {
+    help: '[limit of the history](etcd.md#history) of keys, if the policy sets none',
+    details: 'The leader puts it into the policy once the cluster is used',
+    byDefault: `the policy's ${keyHistorySetting.initial}`,
+  }),
+};
+
+type Values = ValuesOf<typeof settings>;
+
+/** etcd's part of a server's settings. */
+export const etcdSettings = {
+  heading: "etcd's API",
+  settings,
+  listeners: ({ etcdListen }: Values) => ({ 'etcd-listen': etcdListen }),
+  // etcd's client URLs serve every account. Its peer port, which is our main port, does not.
+  forAnyAccount: ({ asEtcd, etcdListen }: Values & { readonly asEtcd: boolean }) =>
+    asEtcd ? etcdListen : [],
+  validate: ({ autoCompactionMode, autoCompactionRetention }: Values) =>
+    autoCompactionMode === 'revision' && /\D/.test(autoCompactionRetention)
+      ? ['auto-compaction-retention: with mode revision, give a number of revisions']
+      : [],
+} satisfies SettingsPart;
