@@ -47,7 +47,7 @@ function copyTypes(path) {
   const text = withCompiledImports(fs.readFileSync(join('dist', path), 'utf8'));
   fs.mkdirSync(dirname(copy), { recursive: true });
   fs.writeFileSync(copy, text);
-  for (const [, imported] of text.matchAll(/(?:from |import\()'(\.[^']+)\.js'/g)) {
+  for (const [, imported] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.js['"]/g)) {
     copyTypes(join(dirname(path), `${imported}.d.ts`));
   }
 }
@@ -56,16 +56,20 @@ function copyTypes(path) {
 async function commentSettings() {
   const settingsModule = 'dist/server/settings/settings.js';
   const { settings, withoutLinks } = await import(pathToFileURL(settingsModule));
+  const lacking = new Set(Object.keys(settings));
   const commented = (declaration, name) => {
+    lacking.delete(name);
     const { help, details, byDefault = 'none' } = settings[name];
     const comment = `${[help, details].filter(Boolean).join('. ')}. @default ${byDefault}`;
     return `/** ${withoutLinks(comment)} */ ${declaration}`;
   };
-  const ofAddons = fs.globSync(`${program}/types/addons/*/settings-part.d.ts`);
-  for (const path of [`${program}/types/server/settings/settings.d.ts`, ...ofAddons]) {
+  // The compiler writes the settings of the add-ons out in their list.
+  for (const file of ['server/settings/settings', 'addons/settings-parts']) {
+    const path = `${program}/types/${file}.d.ts`;
     const text = fs.readFileSync(path, 'utf8');
     fs.writeFileSync(path, text.replace(/\b(\w+): (?:import\(\S+\)\.)?Setting</g, commented));
   }
+  if (lacking.size > 0) throw new Error(`the types have no place for: ${[...lacking].join(', ')}`);
 }
 
 /** With `"module": "node16"`, CommonJS files can only import declarations that are CommonJS too. */

@@ -6,12 +6,11 @@ import { setting } from '../../server/settings/setting.ts';
 import { oneOf } from '../../server/settings/setting-kinds.ts';
 import type { SettingsPart } from '../../server/settings/settings-part.ts';
 
+const settings = {
+  console: setting(oneOf('mode', ['off', 'read', 'write']), 'read', {
+    help: 'what the [web console](../guides/console.md#allow-changes) may do',
+  }),
+};
+
 /** The console's part of a server's settings. */
-export const consoleSettings = {
-  heading: 'Monitoring',
-  settings: {
-    console: setting(oneOf('mode', ['off', 'read', 'write']), 'read', {
-      help: 'what the [web console](../guides/console.md#allow-changes) may do',
-    }),
-  },
-} satisfies SettingsPart;
+export const consoleSettings: SettingsPart<typeof settings> = { heading: 'Monitoring', settings };

@@ -89,7 +89,7 @@ const settings = {
 type Values = ValuesOf<typeof settings>;
 
 /** etcd's part of a server's settings. */
-export const etcdSettings = {
+export const etcdSettings: SettingsPart<typeof settings> = {
   heading: "etcd's API",
   settings,
   listeners: ({ etcdListen }: Values) => ({ 'etcd-listen': etcdListen }),
@@ -100,4 +100,4 @@ export const etcdSettings = {
     autoCompactionMode === 'revision' && /\D/.test(autoCompactionRetention)
       ? ['auto-compaction-retention: with mode revision, give a number of revisions']
       : [],
-} satisfies SettingsPart;
+};

@@ -50,7 +50,7 @@ const switches: readonly (keyof Values)[] = [
 ];
 
 /** ZooKeeper's part of a server's settings. */
-export const zooKeeperSettings = {
+export const zooKeeperSettings: SettingsPart<typeof settings> = {
   heading: "ZooKeeper's protocol",
   settings,
   switches,
@@ -63,4 +63,4 @@ export const zooKeeperSettings = {
     zookeeperOpen
       ? "anyone who can reach this server can use ZooKeeper's protocol: only ACLs protect znodes"
       : null,
-} satisfies SettingsPart;
+};

@@ -8,11 +8,11 @@ import type { Settings } from './setting.ts';
 
 /** The settings of an add-on. Each method gets the checked values of all settings, and declares
  * the type of those that it reads. */
-export interface SettingsPart {
+export interface SettingsPart<Table extends Settings = Settings> {
   /** Where the help and the reference page show the settings: a heading of the add-on's own, or
    * `Monitoring`. */
   readonly heading: string;
-  readonly settings: Settings;
+  readonly settings: Table;
   /** The settings for security that all servers should share (settings-summary.ts). */
   readonly switches?: readonly string[];
   /** More addresses at which the server serves clients, by the flag that gives them. */

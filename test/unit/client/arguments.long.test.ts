@@ -58,7 +58,7 @@ function errorOf(call: Call, given: readonly unknown[]): unknown {
 }
 
 test('every method of a client is described, its arguments in their order', () => {
-  const internal = ['copyLease', 'skipRevisions', 'auth', 'changeAuth', 'consoleLink'];
+  const internal = ['copyLease', 'skipRevisions', 'auth', 'changeAuth', 'consoleLink', 'programs'];
   // An embedded server shares these methods, and messages.long.test.ts gives them wrong arguments.
   const messages = ['handle', 'onGap', 'broadcast', 'call', 'flush', 'setTags'];
   const others = ['address', 'clusterId', 'name', 'close', 'readLog', ...internal, ...messages];
