@@ -168,7 +168,7 @@ export const entityMutants: readonly Mutant[] = [
     file: `${folder}/view/controls.ts`,
     from: '!isLate && entity.shard.isOpen',
     to: 'entity.shard.isOpen',
-    killer: { file: controls, test: 'deleteEntity waits for the transaction' },
+    killer: { file: controls, test: 'waits for the transaction that holds' },
     why: 'an entity is deleted after its operator was told that nothing was done',
   },
 ];
