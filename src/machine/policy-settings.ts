@@ -8,7 +8,7 @@
 import { containerSetting, keyHistorySetting } from '../base/limits.ts';
 import type { PolicySetting, SetPolicy } from '../state/commands/cluster-commands.ts';
 import type { ApplyMeta, Reply } from '../state/commands/commands.ts';
-import { rejected } from '../state/commands/rejected.ts';
+import { rejected } from './rejected.ts';
 import { type PolicyState, type RowOf, StateRowError } from '../state/snapshots/state-rows.ts';
 import type { FrozenPart, StatePart } from '../state/state-part.ts';
 

@@ -37,7 +37,7 @@ import type {
   WriteOnce,
 } from './commands/commands.ts';
 import { isReadOnly, type PutOp, type RangeOp, type TxnOp } from './commands/key-commands.ts';
-import { rejectedWith } from './commands/rejected.ts';
+import { rejectedWith } from '../machine/rejected.ts';
 import { kindOf, kinds } from './formats.ts';
 import { Idempotency } from './idempotency/idempotency.ts';
 import { FrozenKeys } from './keys/frozen-keys.ts';

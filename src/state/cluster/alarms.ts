@@ -8,7 +8,7 @@ import type { ErrorInfo } from '../../base/errors.ts';
 import type { Alarm, SetAlarm } from '../commands/cluster-commands.ts';
 import type { ApplyMeta, Command, Reply } from '../commands/commands.ts';
 import type { WriteOp } from '../commands/key-commands.ts';
-import { rejected } from '../commands/rejected.ts';
+import { rejected } from '../../machine/rejected.ts';
 import { kindOf, weightOf } from '../formats.ts';
 import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart } from '../state-part.ts';

@@ -12,7 +12,7 @@ import type { LogBase } from '../../raft/types.ts';
 import type { GiveUp } from '../commands/cluster-commands.ts';
 import type { ApplyMeta, Command, Reply } from '../commands/commands.ts';
 import type { PutOp } from '../commands/key-commands.ts';
-import { rejected } from '../commands/rejected.ts';
+import { rejected } from '../../machine/rejected.ts';
 import type { RowOf } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart } from '../state-part.ts';
 

@@ -6,7 +6,7 @@
 
 import type { Listings, SetListings } from '../commands/cluster-commands.ts';
 import type { ApplyMeta, Reply } from '../commands/commands.ts';
-import { rejected } from '../commands/rejected.ts';
+import { rejected } from '../../machine/rejected.ts';
 import type { RowOf } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart } from '../state-part.ts';
 

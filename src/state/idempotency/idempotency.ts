@@ -23,7 +23,7 @@ import type { KeyResult } from '../../model/data.ts';
 import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../model/limits.ts';
 import { type AuthState, root } from '../commands/auth-commands.ts';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.ts';
-import { rejected } from '../commands/rejected.ts';
+import { rejected } from '../../machine/rejected.ts';
 import type { KeyTransactions } from '../keys/key-transaction.ts';
 import { reply as replyFormat } from '../reply-format.ts';
 import { addToCounter, counterAt } from '../rows/counters.ts';

@@ -29,7 +29,7 @@ import {
   type WriteOp,
   wholeRangesSince,
 } from '../commands/key-commands.ts';
-import { rejected, rejectedWith } from '../commands/rejected.ts';
+import { rejected, rejectedWith } from '../../machine/rejected.ts';
 import type { Leases } from '../leases/leases.ts';
 import { floorAt, numbersBehind } from '../new-cluster.ts';
 import type { Groups } from '../queues/groups.ts';

@@ -18,7 +18,7 @@ import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../model/lim
 import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.ts';
 import type { LeaseCommand, LogTime } from '../commands/lease-commands.ts';
-import { rejected } from '../commands/rejected.ts';
+import { rejected } from '../../machine/rejected.ts';
 import type { SpanSet } from '../keys/key-span.ts';
 import type { KeyValues } from '../keys/key-values.ts';
 import type { LeasedKey } from '../keys/lease-keys.ts';

@@ -17,7 +17,7 @@ import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, Reply } from '../commands/commands.ts';
 import type { Consume, GroupCommand } from '../commands/group-commands.ts';
 import type { AcknowledgeOp } from '../commands/key-commands.ts';
-import { rejectedWith } from '../commands/rejected.ts';
+import { rejectedWith } from '../../machine/rejected.ts';
 import { validateStreamName } from '../commands/stream-name.ts';
 import { type HeldRecord, type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
 import {

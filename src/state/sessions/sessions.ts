@@ -18,7 +18,7 @@ import type { Index } from '../../raft/types.ts';
 import type { Caller, SessionCaller } from '../commands/auth-commands.ts';
 import type { SessionCommand } from '../commands/cluster-commands.ts';
 import type { ApplyMeta, Reply } from '../commands/commands.ts';
-import { messageCharsMax } from '../commands/rejected.ts';
+import { messageCharsMax } from '../../machine/rejected.ts';
 import { reply as replyFormat } from '../reply-format.ts';
 import type { Rows } from '../rows/rows.ts';
 import { numberKey, table } from '../rows/tables.ts';

@@ -26,7 +26,7 @@ import type {
   StreamCommand,
 } from '../commands/commands.ts';
 import type { AppendOp, Claim } from '../commands/key-commands.ts';
-import { rejected, rejectedWith } from '../commands/rejected.ts';
+import { rejected, rejectedWith } from '../../machine/rejected.ts';
 import { validateStreamName } from '../commands/stream-name.ts';
 import { type Delays, delayBytes } from '../queues/delays.ts';
 import { type RowOf, type RowsOf, StateRowError } from '../snapshots/state-rows.ts';

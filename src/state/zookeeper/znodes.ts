@@ -19,7 +19,7 @@ import { heldBytes, type LeaseHolders } from '../auth/lease-holders.ts';
 import { type AuthView, anonymous, type Caller, type Need } from '../commands/auth-commands.ts';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.ts';
 import type { Claim } from '../commands/key-commands.ts';
-import { rejectedWith } from '../commands/rejected.ts';
+import { rejectedWith } from '../../machine/rejected.ts';
 import type { KeySpan } from '../keys/key-span.ts';
 import type { Leases } from '../leases/leases.ts';
 import { numbersBehind } from '../new-cluster.ts';

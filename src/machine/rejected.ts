@@ -3,9 +3,9 @@
  * every replica.
  */
 
-import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
-import { oneLine } from '../../base/text/one-line.ts';
-import type { ApplyMeta, Reply, SingleReply } from './commands.ts';
+import type { ErrorCode, ErrorInfo } from '../base/errors.ts';
+import { oneLine } from '../base/text/one-line.ts';
+import type { ApplyMeta, Reply, SingleReply } from '../state/commands/commands.ts';
 
 /** The longest error message in a reply. Without a limit, a message could quote a name of megabytes
  * from its command, and the client's session would store it. */
