@@ -6,7 +6,7 @@ plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
     out: src/proto/generated
     strategy: all
-    types: [quorate.v1, quorate.peer.v1, quorate.console.v1]
+    types: [quorate.v1, quorate.console.v1]
     opt:
       - &shape useNullAsOptional=true,oneof=unions-value
       - outputJsonMethods=false
@@ -26,12 +26,42 @@ plugins:
     out: src/proto/generated/types
     strategy: all
     types:
+      - quorate.v1.TopResponse
+    opt:
+      - *shape
+      - onlyTypes=true
+      - *common
+  # The core has the messages between servers, and those of the API only for operators' requests.
+  - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
+    out: src/proto/generated/core
+    strategy: all
+    types:
+      - quorate.peer.v1
+      - quorate.v1.Quorate.Plan
+      - quorate.v1.Quorate.Why
+      - quorate.v1.Quorate.TransferLeader
+      - quorate.v1.Quorate.Leave
+      - quorate.v1.Quorate.RemoveMember
+      - quorate.v1.Quorate.Drain
+      - quorate.v1.Quorate.Undrain
+      - quorate.v1.Quorate.CanStop
+      - quorate.v1.Quorate.History
+      - quorate.v1.Quorate.GetPolicy
+      - quorate.v1.Quorate.SetPolicy
+    opt:
+      - *shape
+      - outputJsonMethods=false
+      - *common
+  # The core's reports, also without codecs, because the library returns them.
+  - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
+    out: src/proto/generated/core/types
+    strategy: all
+    types:
       - quorate.v1.StatusResponse
       - quorate.v1.PlanResponse
       - quorate.v1.WhyResponse
       - quorate.v1.HistoryResponse
       - quorate.v1.PolicyResponse
-      - quorate.v1.TopResponse
     opt:
       - *shape
       - onlyTypes=true

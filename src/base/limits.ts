@@ -34,5 +34,8 @@ export const readMillisMax = 3000;
  * much. */
 export const clientWriteBytesMax = 128 * 1024;
 
+/** Largest frame of the channel `messages`, which the core carries for its service, bytes. */
+export const serviceFrameBytesMax = 2 * 1024 * 1024 + 23 * 1024;
+
 /** Most numbers in one compact list (encoding/format.ts). */
 export const numbersMax = 10_000;

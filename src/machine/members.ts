@@ -11,17 +11,16 @@ import type {
   MemberId,
   MemberInfo,
 } from '../raft/types.ts';
-import type { ApplyMeta } from '../state/commands/commands.ts';
-import type { RowsOf } from '../state/snapshots/state-rows.ts';
-import { type HistoryRow, StateRowError, type Tombstone } from '../state/snapshots/state-rows.ts';
-import type { FrozenPart, StatePart } from '../state/state-part.ts';
+import type { HistoryRow, MemberRow, Tombstone } from './core-rows.ts';
+import type { EntryMeta } from './entry-meta.ts';
 import { mayRejoin } from './may-rejoin.ts';
+import { StateRowError } from './row-chunks.ts';
 
 /** Most configurations in the history. The oldest are deleted first. */
 export const historyRowsMax = 256;
 
 /** The present members, the removed members (tombstones) and the history of configurations. */
-export class Members implements StatePart<never, RowsOf<'members'>> {
+export class Members {
   #newest: ConfigurationAt | null = null;
   readonly #tombstones: Tombstone[] = [];
   #history: HistoryRow[] = [];
@@ -47,7 +46,7 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
   }
 
   /** Applies the configuration of the entry that `meta` describes. */
-  configure({ index, term, timeMillis }: ApplyMeta, configuration: Configuration): void {
+  configure({ index, term, timeMillis }: EntryMeta, configuration: Configuration): void {
     const present = new Set<MemberId>();
     for (const member of configuration.members) present.add(member.id);
     for (const { id, peerId, name } of this.members) {
@@ -77,11 +76,11 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
 
   /** Returns the rows for a snapshot. Only the short history is copied: tombstones are only ever
    * appended, so their count is enough. The newest configuration is in the snapshot's header. */
-  freeze(): FrozenPart {
+  freeze(): { readonly rows: Iterable<MemberRow> } {
     return { rows: rowsOf(this.#tombstones, this.#tombstones.length, [...this.#history]) };
   }
 
-  restore({ kind, ...row }: RowsOf<'members'>): void {
+  restore({ kind, ...row }: MemberRow): void {
     if (kind === 'tombstone') {
       this.#tombstones.push(row as Tombstone);
       return;
@@ -107,7 +106,7 @@ function* rowsOf(
   tombstones: readonly Tombstone[],
   count: number,
   history: readonly HistoryRow[],
-): Generator<RowsOf<'members'>> {
+): Generator<MemberRow> {
   for (let i = 0; i < count; i++) yield { kind: 'tombstone', ...(tombstones[i] as Tombstone) };
   for (const row of history) yield { kind: 'history', ...row };
 }

@@ -1,16 +1,14 @@
 /**
- * The operator's policy in the log: named settings, such as `voters` = `5`. The machine interprets
- * only the settings for the history of keys and for container znodes; cluster/membership reads the
- * others. A setting that this version does not know is kept for servers that do. The machine checks
- * only the syntax and the total size, with the same result on every replica.
+ * The operator's policy in the log: named settings, such as `voters` = `5`. cluster/membership
+ * interprets most of them. A setting that this version does not know is kept for servers that do.
+ * The machine checks only the syntax and the total size, with the same result on every replica.
  */
 
-import { containerSetting, keyHistorySetting } from '../base/limits.ts';
-import type { PolicySetting, SetPolicy } from '../state/commands/cluster-commands.ts';
-import type { ApplyMeta, Reply } from '../state/commands/commands.ts';
+import type { CoreCommand, CoreReply, PolicySetting } from './core-commands.ts';
+import type { PolicyRow, PolicyState } from './core-rows.ts';
+import type { EntryMeta } from './entry-meta.ts';
 import { rejected } from './rejected.ts';
-import { type PolicyState, type RowOf, StateRowError } from '../state/snapshots/state-rows.ts';
-import type { FrozenPart, StatePart } from '../state/state-part.ts';
+import { StateRowError } from './row-chunks.ts';
 
 /** Most settings of a policy, whether set together or one by one. */
 export const policySettingsMax = 64;
@@ -23,20 +21,8 @@ const namePattern = /^[a-z][a-z0-9-]*$/;
 const valuePattern = /^[!-~]*$/;
 
 /** The part of the state machine that stores the operator's cluster-wide settings. */
-export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
+export class PolicySettings {
   #state: PolicyState = { index: 0, words: [] };
-  #historyMib = keyHistorySetting.initial;
-  #containerMillis = containerSetting.initial;
-
-  /** The most space that the history of keys may take before it is compacted, in MiB. */
-  get historyMib(): number {
-    return this.#historyMib;
-  }
-
-  /** How long a container znode stays after it has lost its last child. */
-  get containerMillis(): number {
-    return this.#containerMillis;
-  }
 
   /** The operator's settings, with the index of their last change; a new object after every
    * change. */
@@ -44,7 +30,7 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
     return this.#state;
   }
 
-  apply(meta: ApplyMeta, { words: settings, expectedIndex }: SetPolicy): Reply {
+  apply(meta: EntryMeta, { words: settings, expectedIndex }: CoreCommand<'setPolicy'>): CoreReply {
     const { index, term } = meta;
     const actual = this.#state.index;
     if (expectedIndex !== null && expectedIndex !== actual) {
@@ -72,29 +58,23 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
     if (merged.size > policySettingsMax)
       return `a policy has at most ${policySettingsMax} settings`;
     const sorted = [...merged].sort(([one], [other]) => (one < other ? -1 : 1));
-    this.#setState({ index, words: sorted.map(([name, value]) => ({ name, value })) });
+    this.setState({ index, words: sorted.map(([name, value]) => ({ name, value })) });
     return null;
   }
 
-  #setState(state: PolicyState): void {
-    const numberOf = ({ name, initial, least, most }: typeof keyHistorySetting): number => {
-      const text = state.words.find((setting) => setting.name === name)?.value ?? '';
-      const number = /^\d{1,12}$/.test(text) ? Number(text) : 0;
-      return number >= least && number <= most ? number : initial;
-    };
-    this.#historyMib = numberOf(keyHistorySetting);
-    this.#containerMillis = numberOf(containerSetting);
+  /** Replaces the settings. A machine that interprets some of them itself extends this. */
+  protected setState(state: PolicyState): void {
     this.#state = state;
   }
 
-  freeze(): FrozenPart {
+  freeze(): { readonly rows: Iterable<PolicyRow> } {
     return { rows: [{ kind: 'policy', ...this.#state }] };
   }
 
-  restore({ index, words: settings }: RowOf<'policy'>): void {
+  restore({ index, words: settings }: PolicyRow): void {
     const error = settings.length === 0 ? null : validatePolicySettings(settings);
     if (error !== null) throw new StateRowError(error);
-    this.#setState({ index, words: settings });
+    this.setState({ index, words: settings });
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { PeerAddresses } from '../base/encoding/address-list.ts';
+import type { StateMachine } from '../machine/state-machine.ts';
 import type { LogBase, Membership } from '../raft/types.ts';
 import type { NotesStore } from '../storage/codecs/notes-codec.ts';
 import type { DiskError } from '../storage/disk/disk.ts';
@@ -17,11 +18,11 @@ import type {
 import { type OpenedState, openState, type StateSources } from './checkpoints/open-state.ts';
 
 /** An open log and what was recovered from it. */
-export interface OpenedLog {
+export interface OpenedLog<Machine extends StateMachine = StateMachine> {
   readonly store: LogStore;
   readonly recovered: RecoveredLog;
   /** The state machine as of an entry of this log, and the store that holds its rows. */
-  readonly state: OpenedState;
+  readonly state: OpenedState<Machine>;
   /** Files of snapshots, for followers and backups. */
   readonly snapshots: SnapshotStore;
   /** The background check of the log's files for damage. @default the files are not checked */
@@ -35,10 +36,10 @@ export interface OpenedLog {
  * closed, because the caller may try again, and two open logs would overwrite each other's
  * segments.
  */
-export function addState(
+export function addState<Machine extends StateMachine>(
   { store, recovered }: Pick<OpenedLog, 'store' | 'recovered'>,
-  sources: Omit<StateSources, 'recovered'>,
-  done: (error: DiskError | null, opened: OpenedLog | null) => void,
+  sources: Omit<StateSources<Machine>, 'recovered'>,
+  done: (error: DiskError | null, opened: OpenedLog<Machine> | null) => void,
 ): void {
   openState({ ...sources, recovered }, (error, state) => {
     if (state === null) store.close(() => done(error, null));
@@ -55,12 +56,12 @@ export function closeOpened(
 }
 
 /** The data directory of one server. */
-export interface DataDirectory {
+export interface DataDirectory<Machine extends StateMachine = StateMachine> {
   /** Creates an empty log on `base` and opens it. Replaces the log of an unfinished attempt. */
   createLog(
     membership: Membership,
     base: LogBase,
-    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+    done: (error: DiskError | null, opened: OpenedLog<Machine> | null) => void,
   ): void;
   /**
    * Starts to receive a snapshot from another server, or resumes an unfinished snapshot with the
@@ -83,7 +84,7 @@ export interface DataDirectory {
   installIncoming(
     membership: Membership,
     signal: AbortSignal,
-    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+    done: (error: DiskError | null, opened: OpenedLog<Machine> | null) => void,
   ): void;
   /** Writes this server's key and incarnation durably. Until this call, every start creates a new
    * key and incarnation, so copies of an unused directory become separate servers. */

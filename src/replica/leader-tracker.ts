@@ -5,9 +5,9 @@
  */
 
 import type { Meters } from '../base/metrics/meters.ts';
-import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import { majority } from '../raft/configuration/quorum.ts';
 import type { Configuration, MemberId, MemberInfo } from '../raft/types.ts';
+import type { ClusterStatus } from '../wire/status/status.ts';
 import type { PartDeps } from './part-deps.ts';
 
 /** How often the reason for having no leader is checked, milliseconds. */

@@ -4,9 +4,9 @@
  */
 
 import type { BaseDeps } from '../base/base-deps.ts';
+import type { Outcome } from '../base/outcome.ts';
+import type { AnyReply } from '../machine/state-machine.ts';
 import type { RaftCore } from '../raft/core.ts';
-import type { Outcome } from '../serving/api.ts';
-import type { Reply } from '../state/commands/commands.ts';
 import type { Driver, Refs } from './consensus/driver.ts';
 
 /** The size and free space of the disk that holds the data directory. */
@@ -20,7 +20,7 @@ interface SharedDeps extends BaseDeps {
   readonly core: Pick<RaftCore, 'status'>;
   readonly driver: Pick<Driver, 'input'>;
   /** Brings a command into the log, here or through the leader. */
-  readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
+  readonly execute: (command: Uint8Array, answer: (outcome: Outcome<AnyReply>) => void) => void;
   /**
    * Returns the last measured size and free space of the disk; null if unknown. @default unknown
    */

@@ -10,10 +10,13 @@
  */
 
 import type { BaseDeps } from '../base/base-deps.ts';
+import type { Format } from '../base/encoding/format.ts';
 import type { ErrorInfo } from '../base/errors.ts';
 import type { Usage } from '../base/metrics/usage.ts';
+import type { Outcome } from '../base/outcome.ts';
 import type { Rng } from '../base/rng.ts';
-import { leasesMax } from '../model/limits.ts';
+import type { ReplyOf, StateMachine } from '../machine/state-machine.ts';
+import type { MachineVersions } from '../machine/versions.ts';
 import { RaftCore, type RaftOptions } from '../raft/core.ts';
 import type { Role } from '../raft/effects.ts';
 import type { Message } from '../raft/messages.ts';
@@ -27,23 +30,9 @@ import {
   noMember,
   type Term,
 } from '../raft/types.ts';
-import type { CommandOutcome, ReplicaApi } from '../serving/api.ts';
-import { Keepalives, LeaseManager } from '../serving/leases/lease-manager.ts';
-import { RetentionAlarm } from '../serving/quota/retention-alarm.ts';
-import { type StateBounds, StateQuota, type StateQuotaDeps } from '../serving/quota/state-quota.ts';
-import { ReadHolds } from '../serving/reads/read-holds.ts';
-import { RecordReader } from '../serving/reads/record-reader.ts';
-import { AuthUpgrade, type AuthUpgradeDeps } from '../serving/users/auth-upgrade.ts';
-import { PendingAuth } from '../serving/users/pending-auth.ts';
-import type { Reply } from '../state/commands/commands.ts';
-import type { Machine } from '../state/machine.ts';
-import { sessionsMax } from '../state/sessions/sessions.ts';
-import type { MachineVersions } from '../state/versions.ts';
 import type { Halt } from '../storage/codecs/notes-codec.ts';
 import type { LogStore, WriteTimes } from '../storage/log/log-store.ts';
-import type { RecordSource, StateHash } from '../transport/messages/member-record.ts';
 import type { Channel, PeerId, Transport } from '../transport/transport.ts';
-import { guardedReads } from './checkpoints/guarded-store.ts';
 import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.ts';
 import {
   Driver,
@@ -53,17 +42,25 @@ import {
   type RejectedRequest,
 } from './consensus/driver.ts';
 import { Reads } from './consensus/reads.ts';
-import { isKeepalive, Requests } from './consensus/requests.ts';
+import { Requests, type RequestsDeps } from './consensus/requests.ts';
 import { RoundTripTracker } from './consensus/round-trip-tracker.ts';
 import { VersionGate } from './consensus/version-gate.ts';
 import { closeOpened, type DataDirectory, type OpenedLog } from './data-directory.ts';
-import { DiskAlarm, type DiskNews } from './health/disk-alarm.ts';
+import { DiskAlarm } from './health/disk-alarm.ts';
 import { FullMembers } from './health/full-members.ts';
 import { HistoryGuard } from './health/history-guard.ts';
 import { StateCheck, strangeState } from './health/state-check.ts';
 import { ForwardedQueue } from './links/forwarded-queue.ts';
 import { MemberLinks } from './links/member-links.ts';
 import type { Peers } from './links/peers.ts';
+import type { PartDeps } from './part-deps.ts';
+import {
+  type GossipOfReplica,
+  type MembershipChanges,
+  type ReplicaView,
+  stopping,
+} from './replica-ports.ts';
+import { noService, type ReplicaPart, type ReplicaService } from './replica-service.ts';
 import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshots/member-snapshots.ts';
 
 /** Settings of a replica. */
@@ -75,59 +72,52 @@ export interface ReplicaOptions extends MemberSnapshotsOptions {
   readonly tickMillis: number;
   /** How often a leader has the members' states compared, milliseconds; 0: never. */
   readonly stateCheckMillis: number;
-  /** Limits for the size of the state. @default no limits */
-  readonly stateBounds?: StateBounds | null;
 }
 
-export interface ReplicaDeps<Changes extends MembershipChanges = MembershipChanges>
-  extends BaseDeps,
+export interface ReplicaDeps<
+  Machine extends StateMachine = StateMachine,
+  Changes extends MembershipChanges = MembershipChanges,
+> extends BaseDeps,
     Pick<ApplierDeps, 'meters'>,
-    Pick<AuthUpgradeDeps, 'newTokenKey'>,
-    Pick<StateQuotaDeps, 'diskSpace'> {
+    Pick<RequestsDeps<ReplyOf<Machine>>, 'combine'>,
+    PartDeps<'diskSpace'> {
   readonly rng: Rng;
   readonly refs: Refs;
   readonly transport: Transport;
   readonly peers: Peers;
   /** Gossip, which reports the members' health, and publishes this member's state. */
   readonly gossip: GossipOfReplica;
-  readonly directory: Pick<DataDirectory, 'openIncoming' | 'installIncoming'>;
+  readonly directory: Pick<DataDirectory<Machine>, 'openIncoming' | 'installIncoming'>;
   /**
    * Called when a majority has another state than this member (state-check.ts), or this member's
    * store is damaged. The server must not continue from its local data, now or after a restart.
    * @param reason one line.
    */
   readonly distrusted: (reason: string) => void;
-  readonly askMember: ReplicaApi['askMember'];
-  readonly listener: ReplicaListener;
+  /** Sends a request of this name to another member. */
+  readonly askMember: (
+    member: MemberId,
+    name: string,
+    request: Uint8Array,
+    answer: (outcome: Outcome<Uint8Array>) => void,
+  ) => void;
+  readonly listener: ReplicaListener<Machine>;
   /** Creates the part that changes the members. It is called while the replica is constructed, so
    * it may keep `replica`, but use only its `identity`, `core` and `machine` at once. */
-  readonly membership: (replica: Replica, driver: Driver, configuration: Configuration) => Changes;
-}
-
-/** The part of gossip that a replica reads from, and reports to. */
-export interface GossipOfReplica extends DiskNews, RecordSource {
-  /** Tells gossip the active Raft configuration, whose members it is to watch. */
-  configured(configuration: Configuration): void;
-  /** Publishes the hash of this server's state at a log entry, so that members can compare
-   * states. */
-  stateHash(reported: StateHash): void;
-}
-
-/** What a replica knows of the part that adds and removes members (cluster/membership). */
-export interface MembershipChanges extends ReplicaPart {
-  /** Whether the set of members is about to change. */
-  readonly isChanging: boolean;
-  /** Whether this server is giving its leadership away. */
-  readonly isHandingOver: boolean;
-  accepted(ref: number, index: Index): void;
-  rejected(request: RejectedRequest): void;
-  configured(configuration: Configuration): void;
-  configurationApplied(index: Index, configuration: Configuration): void;
-  roleChanged(leads: boolean, term: Term, leader: MemberId): void;
+  readonly membership: (
+    replica: Replica<Machine>,
+    driver: Driver,
+    configuration: Configuration,
+  ) => Changes;
+  /** Creates the service's parts, also while the replica is constructed. The replica then has no
+   * `versions`, `states`, `history` and `snapshots` yet. @default it has no service */
+  readonly serve?:
+    | ((replica: Replica<Machine>, opened: OpenedLog<Machine>) => ReplicaService<ReplyOf<Machine>>)
+    | undefined;
 }
 
 /** Receives the events of a replica. */
-export interface ReplicaListener {
+export interface ReplicaListener<Machine extends StateMachine> {
   roleChanged(role: Role, term: Term, leader: MemberId): void;
   /** Called after a batch of log entries was applied, with the index of the last entry. */
   applied(index: Index): void;
@@ -140,55 +130,41 @@ export interface ReplicaListener {
   ticked(leader: MemberId): void;
   /** Called when this replica has stopped and installed a snapshot. A new `Replica` must begin on
    * `opened`. */
-  replaced(opened: OpenedLog): void;
+  replaced(opened: OpenedLog<Machine>): void;
   /** Called when this member has ceased to take part in its cluster (`Replica.halt`). */
   halted(halt: Halt): void;
   fatal(reason: string): void;
 }
 
-/** The events that a replica's parts receive. */
-interface ReplicaPart {
-  /** Called once per Raft tick. */
-  ticked?(): void;
-  /** Called when the last link to another member was lost. */
-  linkDown?(member: MemberId): void;
-  /** Called when the replica stops. @param error the answer for requests that still wait */
-  stop?(error: ErrorInfo): void;
-}
-
 /** One copy of the state. */
-export class Replica<Changes extends MembershipChanges = MembershipChanges> {
+export class Replica<
+  Machine extends StateMachine = StateMachine,
+  Changes extends MembershipChanges = MembershipChanges,
+> implements ReplicaView<Changes>
+{
   readonly identity: Membership;
-  /** The base of the cluster's very first log. New members begin there too. */
   readonly origin: LogBase;
   readonly core: RaftCore;
   readonly machine: Machine;
-  readonly links: MemberLinks;
-  readonly requests: Requests;
-  readonly leaseManager: LeaseManager;
+  readonly links: MemberLinks<ReplyOf<Machine>>;
+  readonly requests: Requests<ReplyOf<Machine>>;
   readonly reads: Reads;
-  readonly records: RecordReader;
-  readonly holds: ReadHolds;
   readonly membership: Changes;
   readonly roundTrips: RoundTripTracker;
   readonly alarm: DiskAlarm;
-  readonly retention: RetentionAlarm;
   readonly snapshots: MemberSnapshots;
   readonly versions: VersionGate;
   readonly states: StateCheck;
-  readonly quota: StateQuota;
   /** Brings back this member, or the members that it leads, from a full disk. */
   readonly fullMembers: FullMembers;
-  readonly authUpgrade: AuthUpgrade;
-  readonly pendingAuth: PendingAuth;
   readonly history: HistoryGuard;
+  readonly service: ReplicaService<ReplyOf<Machine>>;
   readonly #options: ReplicaOptions;
-  readonly #deps: ReplicaDeps;
+  readonly #deps: ReplicaDeps<Machine>;
   readonly #store: LogStore;
   readonly #opened: Pick<OpenedLog, 'store' | 'state' | 'notes'>;
   readonly #driver: Driver;
   readonly #applier: Applier;
-  readonly #keepalives: Keepalives;
   /** All parts, in the order in which they receive events. */
   readonly #parts: readonly ReplicaPart[];
   #stopped: ErrorInfo | null = null;
@@ -205,10 +181,10 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
   constructor(
     options: ReplicaOptions,
     identity: Membership,
-    opened: OpenedLog,
-    deps: ReplicaDeps<Changes>,
+    opened: OpenedLog<Machine>,
+    deps: ReplicaDeps<Machine, Changes>,
   ) {
-    const { clock, log, gossip, peers, transport, diskSpace } = deps;
+    const { clock, log, gossip, peers, transport } = deps;
     const { store, recovered } = opened;
     const { memberId: self, joinIndex } = identity;
     this.identity = identity;
@@ -234,8 +210,9 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       timeMillis: machine.timeMillis,
     });
     const { core } = this;
-    const queue = new ForwardedQueue(deps.clock, () => this.isApplying);
-    this.links = new MemberLinks(identity, { core, peers, transport, log, queue });
+    const queue = new ForwardedQueue(deps.clock, () => this.isApplying, machine.formats.isUrgent);
+    const reply = machine.formats.reply as Format<ReplyOf<Machine>>;
+    this.links = new MemberLinks(identity, { core, peers, transport, log, queue, reply });
     this.#driver = new Driver(options.tickMillis, {
       core,
       store,
@@ -247,25 +224,14 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     this.roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver, clock });
     this.requests = this.#makeRequests();
     const { requests } = this;
-    this.quota = this.#makeQuota();
-    this.retention = new RetentionAlarm({ clock, log, machine });
-    this.#keepalives = new Keepalives({ clock, requests });
     this.reads = this.#makeReads();
-    const reads = guardedReads(store, log, (index, error) =>
-      this.snapshots.damageMet(index, error),
-    );
-    this.records = new RecordReader({ machine, core, store: reads });
-    this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace, rows: opened.state.store });
     this.membership = deps.membership(this, driver, newest.configuration);
     const parts = { clock, core, requests, machine };
     const expectsRoom = (): boolean => this.fullMembers.expectsRoom;
     this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip, expectsRoom });
     this.fullMembers = this.#makeFullMembers();
-    this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
-    const authUpgrade = this.#makeAuthUpgrade();
-    this.authUpgrade = authUpgrade;
-    this.pendingAuth = new PendingAuth(joinIndex, { machine, authUpgrade, store, recovered });
+    this.service = deps.serve?.(this, opened) ?? noService;
     [this.versions, this.states] = this.#makeGuards();
     this.history = this.#makeHistoryGuard();
     this.#applier = this.#makeApplier();
@@ -277,21 +243,16 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
   #inOrder(): readonly ReplicaPart[] {
     return [
       this.roundTrips,
-      this.#keepalives,
       this.requests,
-      this.leaseManager,
+      ...this.service.earlyParts,
       this.reads,
-      this.holds,
       this.membership,
       this.alarm,
-      this.authUpgrade,
       this.versions,
       this.#applier,
       this.history,
-      this.pendingAuth,
       this.states,
-      this.quota,
-      this.retention,
+      ...this.service.lateParts,
       this.snapshots,
       this.#driver,
     ];
@@ -329,7 +290,7 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
 
   /** Why this member would take no writes as the leader (`MemberRecord.stoppage`). */
   get stoppage(): 'limit' | 'stalled' | undefined {
-    return this.quota.isFull ? 'limit' : this.alarm.isStalled ? 'stalled' : undefined;
+    return this.service.isFull ? 'limit' : this.alarm.isStalled ? 'stalled' : undefined;
   }
 
   /** Why this member has halted; null: it has not. */
@@ -415,41 +376,22 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     this.#end(installing, install);
   }
 
-  // ---- requests of clients and operators ----
-
-  /** Brings a client's command into the log, here or through the leader. */
-  execute(command: Uint8Array, answer: (outcome: CommandOutcome) => void): void {
-    if (!isKeepalive(command)) this.requests.execute(command, answer);
-    else this.#keepalives.execute(command, answer);
-  }
+  // ---- reports ----
 
   /** How long writes to the log take on this disk. */
   writeTimes(): WriteTimes {
     return this.#store.writeTimes();
   }
 
-  /** How much of each resource limit is used. The state machine's tables have no count of
-   * overflows, because the log decides what happens when they are full. */
+  /** How much of each resource limit is used. */
   usages(): readonly Usage[] {
-    const { core, machine } = this;
-    const { uncommittedBytesMax } = this.#options.raft;
-    const usage = (name: string, unit: Usage['unit'], used: number, limit: number): Usage => {
-      return { name, unit, used, limit, overflows: null };
-    };
+    const used = this.core.status().uncommittedBytes;
+    const limit = this.#options.raft.uncommittedBytesMax;
     return [
       ...this.requests.usages(),
       this.#driver.usage,
-      ...this.quota.usages(),
       this.snapshots.receiver.usage,
-      usage('uncommitted', 'bytes', core.status().uncommittedBytes, uncommittedBytesMax),
-      usage('sessions', 'items', machine.sessions.size, sessionsMax),
-      usage('leases', 'items', machine.leases.size, leasesMax),
-      usage(
-        'key-history',
-        'bytes',
-        machine.keyChanges.historyBytes,
-        machine.keyChanges.historyBytesMax,
-      ),
+      { name: 'uncommitted', unit: 'bytes', used, limit, overflows: null },
     ];
   }
 
@@ -503,7 +445,7 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
         const { isHandover } = this.core;
         this.requests.leaderChanged(leader, isHandover, () => leads && this.versions.elected());
         if (leader !== noMember) this.reads.leaderFound();
-        this.leaseManager.roleChanged(leads, term, leader);
+        this.service.roleChanged(leads, term, leader);
         this.membership.roleChanged(leads, term, leader);
         this.alarm.roleChanged(leads);
         this.history.roleChanged(isHandover);
@@ -537,9 +479,9 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     const { machine, core } = this;
     const { clock, listener, meters } = this.#deps;
     const applied: AppliedListener = {
-      applied: (entry: Entry, reply: Reply | null) => {
+      applied: (entry: Entry, reply: ReplyOf<Machine> | null) => {
         this.requests.applied(entry, reply);
-        this.leaseManager.applied(entry, reply);
+        this.service.applied(entry, reply);
         this.snapshots.checkpointer.applied(entry);
         this.history.applied(entry);
         if (reply?.kind === 'stateChecked') this.states.checkAsked();
@@ -562,15 +504,17 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     return new Applier({ ...parts, newestVersion, hasRoom, listener: applied });
   }
 
-  #makeRequests(): Requests {
-    const { clock, refs } = this.#deps;
+  #makeRequests(): Requests<ReplyOf<Machine>> {
+    const { clock, refs, combine } = this.#deps;
     return new Requests(this.identity.memberId, {
       clock,
       refs,
+      combine,
+      formats: this.machine.formats,
       driver: this.#driver,
       port: this.links,
       gate: (command) => this.versions.error(command),
-      quota: (command) => this.quota.admit(command),
+      quota: (command) => this.service.admit(command),
       electionMillis: () => this.core.electionTimeoutTicks * this.#options.tickMillis,
       reach: () => this.alarm.reach,
     });
@@ -590,38 +534,22 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     });
   }
 
-  #makeAuthUpgrade(): AuthUpgrade {
-    const { core, machine, reads, requests } = this;
-    const execute = requests.execute.bind(requests);
-    return new AuthUpgrade({ ...this.#deps, core, machine, reads, execute });
-  }
-
   /** Creates the parts that protect the state machine: the gate for its version, and the check that
    * all members have equal states. */
   #makeGuards(): readonly [VersionGate, StateCheck] {
-    const { core, machine, requests, membership, authUpgrade } = this;
+    const { core, machine, requests, membership, service } = this;
     const { versions, stateCheckMillis } = this.#options;
     const { clock, log, gossip, transport, distrusted } = this.#deps;
     const execute = requests.execute.bind(requests);
     const parts = { clock, log, gossip, core, machine, execute };
     return [
-      new VersionGate(versions, { ...parts, authUpgrade, isChanging: () => membership.isChanging }),
+      new VersionGate(versions, { ...parts, service, isChanging: () => membership.isChanging }),
       new StateCheck(stateCheckMillis, {
         ...parts,
         selfPeerId: transport.self,
         differs: (index, majority) => distrusted(strangeState(index, majority)),
       }),
     ];
-  }
-
-  #makeQuota(): StateQuota {
-    const { machine, requests } = this;
-    return new StateQuota(this.#options.stateBounds ?? null, {
-      ...this.#deps,
-      machine,
-      execute: requests.execute.bind(requests),
-      isHistoryInTheWay: () => this.fullMembers.isHistoryInTheWay,
-    });
   }
 
   #makeFullMembers(): FullMembers {
@@ -676,9 +604,6 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
     });
   }
 }
-
-/** The error for requests when the server stops. */
-export const stopping: ErrorInfo = { code: 'STOPPING', message: 'the server is stopping' };
 
 /** The error for clients while a snapshot is installed. */
 const installing: ErrorInfo = {

@@ -15,16 +15,14 @@ import { backgroundClock, nodeClock } from '../base/node-clock.ts';
 import { Rng } from '../base/rng.ts';
 import type { Signer } from '../base/signer.ts';
 import { type Intent, intentOf } from '../cluster/bootstrap/rules/intent.ts';
-import {
-  ClusterNode,
-  type ClusterNodeDeps,
-  type ClusterNodeOptions,
-} from '../cluster/wiring/cluster-node.ts';
+import type { ClusterNode } from '../cluster/wiring/cluster-node.ts';
 import type { ClusterStatus } from '../proto/client/client-messages.ts';
 import type { Membership } from '../raft/types.ts';
 import { guardedClock } from '../replica/checkpoints/guarded-store.ts';
 import type { OpenedLog } from '../replica/data-directory.ts';
 import { SpaceWaiter } from '../replica/health/space-waiter.ts';
+import { Service, type ServiceDeps, type ServiceOptions } from '../serving/service.ts';
+import type { Machine } from '../state/machine.ts';
 import { promised } from '../storage/disk/disk-errors.ts';
 import { createTransport } from '../transport/libp2p/connections/libp2p-transport.ts';
 import { peerIdOfKey } from '../transport/libp2p/peer-key.ts';
@@ -86,7 +84,7 @@ export interface RunDeps {
   /** The server's present tags. */
   tags: Tags;
   /** The sources of what the status reports about repairs, backups, security and settings. */
-  readonly reports: Pick<ClusterNodeDeps, 'error' | 'backups' | 'security' | 'settings'>;
+  readonly reports: Pick<ServiceDeps, 'error' | 'backups' | 'security' | 'settings'>;
 }
 
 /** Connects the parts of one run of a server. */
@@ -103,7 +101,8 @@ export class RunningServer implements ServerRun {
   readonly #log: Log;
   readonly #fatal: (reason: string) => void;
   readonly #transport: ReturnType<typeof createTransport>;
-  readonly #node: ClusterNode;
+  readonly #service: Service;
+  readonly #node: ClusterNode<Machine>;
   readonly #fronts: Fronts;
   /** The number of connected clients in this process. They have no socket, so no other part counts
    * them. */
@@ -143,7 +142,7 @@ export class RunningServer implements ServerRun {
     const disk = new DiskUse(config.data);
     this.#restored = this.#restoredDirectory();
     this.#intent = this.#makeIntent();
-    this.#node = new ClusterNode(
+    this.#service = new Service(
       { ...this.#nodeOptions(hints, signer), run },
       {
         clock: guardedClock(nodeClock, this.#log),
@@ -155,7 +154,7 @@ export class RunningServer implements ServerRun {
         gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
         diskSpace: () => disk.space(),
         clients: () => {
-          const local = this.#localClients - Number(this.#node.programs.hasOwn);
+          const local = this.#localClients - Number(this.#service.programs.hasOwn);
           return this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, local);
         },
         ...deps.reports,
@@ -176,21 +175,22 @@ export class RunningServer implements ServerRun {
         fatal: this.#fatal,
       },
     );
+    this.#node = this.#service.node;
     this.#node.setTags(deps.tags);
-    this.#fronts.memory.replica = this.#node.api;
-    for (const front of this.#fronts.all) front.serve(this.#node.api);
-    warnOfUsers(this.#node.api, backgroundClock, this.#log);
+    this.#fronts.memory.replica = this.#service.api;
+    for (const front of this.#fronts.all) front.serve(this.#service.api);
+    warnOfUsers(this.#service.api, backgroundClock, this.#log);
   }
 
   /** What the node needs for access control, with a secret or without one. */
-  #accessDeps(): Pick<ClusterNodeDeps, 'newTokenKey' | 'validateNewcomer'> {
+  #accessDeps(): Pick<ServiceDeps, 'newTokenKey' | 'validateNewcomer'> {
     const { secret, open, localAccounts } = this.#config;
     if (secret !== null) return { newTokenKey };
     if (!open && localAccounts.length === 0) return {};
-    return { validateNewcomer: (at) => validateNewcomer(this.#node.api, at) };
+    return { validateNewcomer: (at) => validateNewcomer(this.#service.api, at) };
   }
 
-  #nodeOptions({ others, heard = [] }: RunHints, signer: Signer): ClusterNodeOptions {
+  #nodeOptions({ others, heard = [] }: RunHints, signer: Signer): ServiceOptions {
     const config = this.#config;
     const directory = this.#directory;
     const bootstrap = {
@@ -323,7 +323,7 @@ export class RunningServer implements ServerRun {
     return new CopyAlarm({
       clock: nodeClock,
       log: this.#log,
-      status: () => this.#node.api.status(),
+      status: () => this.#service.api.status(),
       ask: (address) => statusOf(this.#config, address),
       stop: (reason) => this.#stopAsCopy(reason),
     });
@@ -339,7 +339,7 @@ export class RunningServer implements ServerRun {
   }
 
   status(): ClusterStatus {
-    return this.#node.api.status();
+    return this.#service.api.status();
   }
 
   setTags(tags: Tags): void {
@@ -352,11 +352,11 @@ export class RunningServer implements ServerRun {
   }
 
   isReady(): Promise<boolean> {
-    return isReady(this.#node.api);
+    return isReady(this.#service.api);
   }
 
   usages(): readonly Usage[] {
-    const parts = [...this.#fronts.all, this.#node.api, this.#transport, this.#node.programs];
+    const parts = [...this.#fronts.all, this.#service.api, this.#transport, this.#service.programs];
     return parts.flatMap((part) => part.usages?.() ?? []);
   }
 
@@ -391,7 +391,7 @@ export class RunningServer implements ServerRun {
   }
 
   async #startNode(
-    member: Parameters<ClusterNode['start']>[0],
+    member: Parameters<ClusterNode<Machine>['start']>[0],
     giveUp: AbortSignal,
   ): Promise<void> {
     if (member !== null) {
@@ -439,7 +439,7 @@ export class RunningServer implements ServerRun {
     this.#endWaits();
     // The node reports a removal in the middle of applying the log, and must not stop there.
     await Promise.resolve();
-    const others = [...more, ...this.#node.api.otherAddresses()];
+    const others = [...more, ...this.#service.api.otherAddresses()];
     for (const front of this.#fronts.all) front.leave();
     await Promise.all([this.#restored?.close(), this.#node.stop()]);
     this.#loopDelay.stop();
@@ -472,7 +472,7 @@ export class RunningServer implements ServerRun {
   /** Creates a cluster of one in the data directory, and opens its log. */
   async #found(
     giveUp: AbortSignal,
-  ): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
+  ): Promise<{ readonly membership: Membership; readonly opened: OpenedLog<Machine> }> {
     this.#deps.secret.beforeCreating(this.#clusterName);
     const { incarnation, privateKey } = this.#directory.identity;
     const self = { peerId: peerIdOfKey(privateKey), incarnation, name: this.#config.id };

@@ -8,6 +8,8 @@
 
 import type { ErrorInfo } from '../base/errors.ts';
 import type { Usage } from '../base/metrics/usage.ts';
+import type { Outcome } from '../base/outcome.ts';
+import type { AppliedEntry, Executed } from '../machine/state-machine.ts';
 import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../model/data.ts';
 import type { LeaseId } from '../model/lease-id.ts';
 import type {
@@ -30,33 +32,14 @@ import type { Reply } from '../state/commands/commands.ts';
 import type { RangeOp, TxnOp } from '../state/commands/key-commands.ts';
 import type { Machine } from '../state/machine.ts';
 import type { ZnodeView } from '../state/zookeeper/znodes.ts';
-import type { TransferPosition } from '../transport/messages/transfer-position.ts';
-import type {
-  OperatorMethod,
-  OperatorRequest,
-  OperatorResponse,
-} from '../wire/operator-methods.ts';
+import type { BackupAsked } from '../transport/messages/transfer-position.ts';
+import type { OperatorAnswer, OperatorMethod, OperatorRequest } from '../wire/operator-methods.ts';
 import type { ProgramsApi } from './programs.ts';
 
-/** The requested value, or the error. */
-export type Outcome<T> =
-  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ErrorInfo };
-
-/** Receives the outcome of an operator's request. */
-export type OperatorAnswer<Method extends OperatorMethod> = (
-  outcome: Outcome<OperatorResponse<Method>>,
-) => void;
-
-/** The log entry that produced a reply. */
-export interface AppliedEntry {
-  readonly index: Index;
-  readonly term: Term;
-}
+export type { AppliedEntry, BackupAsked, OperatorAnswer, Outcome };
 
 /** The result of a command. */
-export type CommandOutcome =
-  | { readonly ok: true; readonly value: Reply; readonly entry: AppliedEntry }
-  | Extract<Outcome<Reply>, { readonly ok: false }>;
+export type CommandOutcome = Executed<Reply>;
 
 /** Records read from a stream. */
 export interface RecordsRead {
@@ -121,17 +104,6 @@ export interface LeasesListed {
   readonly leases: readonly LeaseId[];
   /** Whether more leases follow after this page. */
   readonly more: boolean;
-}
-
-/** A client's request for the next part of a backup. */
-export interface BackupAsked {
-  /** The client's number for this backup. */
-  readonly backup: number;
-  /** The position up to which the client has received the backup; null requests the first frame,
-   * which describes the backup. */
-  readonly after: TransferPosition | null;
-  /** The connection of this request. @default it never ends */
-  readonly connection?: { readonly isClosed: boolean } | undefined;
 }
 
 /** Consecutive committed entries. */

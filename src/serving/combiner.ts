@@ -11,7 +11,7 @@ import { assert } from '../base/assert.ts';
 import type { Timer } from '../base/clock.ts';
 import { WireError } from '../base/encoding/wire-error.ts';
 import type { ErrorCode } from '../base/errors.ts';
-import type { PartDeps } from '../replica/part-deps.ts';
+import type { CombinerPorts, CommandCombiner } from '../replica/replica-service.ts';
 import { tryDecodeCommand } from '../state/commands/command-codec.ts';
 import type { Command, Reply } from '../state/commands/commands.ts';
 import {
@@ -64,16 +64,10 @@ class Batch {
   sentMillis = 0;
 }
 
-export interface CombinerDeps extends PartDeps<'clock'> {
-  /** Whether the voters are near. If not, waiting for an answer would add a long round trip. */
-  readonly isNear: () => boolean;
-  /** Brings a command into the log, here or through the leader. */
-  readonly send: (command: Uint8Array, answer: Answer) => void;
-}
-
 /** Lets small writes that arrive close together share a log entry. */
-export class Combiner {
-  readonly #deps: CombinerDeps;
+export class Combiner implements CommandCombiner<Reply> {
+  readonly isOfCrowd = isOfCrowd;
+  readonly #deps: CombinerPorts<Reply>;
   #batch = new Batch();
   /** The writes in unanswered entries, beyond the first of each entry. */
   #passengers = 0;
@@ -90,7 +84,7 @@ export class Combiner {
   #isScheduled = false;
   #deadline: Timer | null = null;
 
-  constructor(deps: CombinerDeps) {
+  constructor(deps: CombinerPorts<Reply>) {
     this.#deps = deps;
   }
 

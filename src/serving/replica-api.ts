@@ -3,33 +3,31 @@
  * is none until the server is in a cluster, and a snapshot replaces it.
  */
 
-import type { ErrorInfo } from '../base/errors.ts';
 import type { Meters } from '../base/metrics/meters.ts';
 import type { Gossip } from '../cluster/gossip/gossip.ts';
 import type { Control } from '../cluster/operator/control.ts';
 import type { Operator } from '../cluster/operator/operator.ts';
-import type { ClusterStatus } from '../proto/client/client-messages.ts';
+import type { ClusterNode } from '../cluster/wiring/cluster-node.ts';
 import type { LeaderTracker } from '../replica/leader-tracker.ts';
 import type { Peers } from '../replica/links/peers.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { Machine } from '../state/machine.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { CommandOutcome, Outcome, ReplicaApi, ReplicaDetails } from './api.ts';
 import { type LocalReadsDeps, localReads } from './reads/local-reads.ts';
+import type { ServedReplica } from './served-replica.ts';
 import type { ChangeNotifier } from './watches/change-notifier.ts';
 
 export interface ReplicaApiDeps extends LocalReadsDeps {
-  readonly serving: () => Outcome<Replica>;
+  readonly node: Pick<
+    ClusterNode<Machine>,
+    'replica' | 'isEarly' | 'isStopping' | 'served' | 'status' | 'notMember'
+  >;
+  readonly serving: () => Outcome<ServedReplica>;
   /** Null while this server is in no cluster. */
-  readonly replica: () => Replica | null;
-  /** The error for requests while this server is in no cluster. */
-  readonly notMember: () => ErrorInfo;
-  readonly isEarly: () => boolean;
-  readonly isStopping: () => boolean;
-  readonly status: () => ClusterStatus;
+  readonly served: () => ServedReplica | null;
   /** Whether the data directory belongs to a member. Its replica starts after the ports are open. */
   readonly startsAsMember: boolean;
-  /** Called whenever a client's command is handed to the member. */
-  readonly served: () => void;
   readonly peers: Pick<Peers, 'self' | 'addressesOfMembers'>;
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
   readonly gossip: Pick<Gossip, 'suspectedBy' | 'record'>;
@@ -66,8 +64,8 @@ class CurrentValues {
     this.#deps = deps;
   }
 
-  get #replica(): Replica | null {
-    return this.#deps.replica();
+  get #replica(): Replica<Machine> | null {
+    return this.#deps.node.replica;
   }
 
   get clusterId() {
@@ -95,7 +93,7 @@ class CurrentValues {
   }
 
   get isAuthDue() {
-    return this.#replica?.authUpgrade.isDue === true;
+    return this.#deps.served()?.authUpgrade.isDue === true;
   }
 
   get znodes() {
@@ -104,7 +102,7 @@ class CurrentValues {
   }
 
   get isStateFull() {
-    return this.#replica?.quota.isFull === true;
+    return this.#deps.served()?.isFull === true;
   }
 
   get isBehindSnapshot() {
@@ -125,7 +123,7 @@ class CurrentValues {
   }
 
   get isStopping() {
-    return this.#deps.isStopping();
+    return this.#deps.node.isStopping;
   }
 
   get state() {
@@ -137,18 +135,18 @@ class CurrentValues {
   }
 
   get isEarly() {
-    return this.#deps.isEarly();
+    return this.#deps.node.isEarly;
   }
 }
 
 function execute(
-  { serving, served, meters }: ReplicaApiDeps,
+  { serving, node, meters }: ReplicaApiDeps,
   command: Uint8Array,
   answer: (outcome: CommandOutcome) => void,
 ): void {
   const member = serving();
   if (!member.ok) return answer(member);
-  served();
+  node.served();
   member.value.execute(command, (outcome) => {
     if (outcome.ok) meters?.tracer?.replying(outcome.entry.index);
     else if (meters) meters.failedProposals += 1;
@@ -169,24 +167,24 @@ function subscriptions(changes: ChangeNotifier) {
 }
 
 function reports(deps: ReplicaApiDeps) {
-  const { replica, peers, transport } = deps;
+  const { node, served, peers, transport } = deps;
   return {
-    status: deps.status,
+    status: () => node.status(),
     roster: deps.roster,
     programs: deps.programs,
     details: () => detailsOf(deps),
-    usages: () => replica()?.usages() ?? [],
+    usages: () => served()?.usages() ?? [],
     // A member that starts has not read its users yet. A server that joins again after an eviction
     // has set them aside, but still has metrics of their requests. For both, authentication counts
     // as pending, not as off.
     isAuthPending: () =>
-      replica()?.pendingAuth.isPending ??
+      served()?.pendingAuth.isPending ??
       (deps.startsAsMember || peers.self.formerClusterId !== undefined),
     leaderless: () => deps.leaders.leaderless(),
-    noLeader: () => replica()?.links.noLeader() ?? deps.notMember(),
+    noLeader: () => node.replica?.links.noLeader() ?? node.notMember(),
     serverHello: () => {
       const { name: server, clusterName: cluster, clusterId } = peers.self;
-      const replaces = replica()?.core.status().configuration.replaces ?? [];
+      const replaces = node.replica?.core.status().configuration.replaces ?? [];
       return { server, cluster, clusterId, replaces };
     },
     otherAddresses: () =>
@@ -196,9 +194,9 @@ function reports(deps: ReplicaApiDeps) {
   } satisfies Partial<ReplicaApi>;
 }
 
-function detailsOf({ replica, gossip, transport, changes }: ReplicaApiDeps): ReplicaDetails {
+function detailsOf({ node, gossip, transport, changes }: ReplicaApiDeps): ReplicaDetails {
   const diskOf = (peerId: string): number | null => gossip.record(peerId)?.diskPercent ?? null;
-  const peers = (replica()?.core.status().configuration.members ?? [])
+  const peers = (node.replica?.core.status().configuration.members ?? [])
     .filter(({ peerId }) => peerId !== transport.self)
     .map(({ id, name, peerId }) => ({
       memberId: id,
@@ -207,7 +205,7 @@ function detailsOf({ replica, gossip, transport, changes }: ReplicaApiDeps): Rep
       suspectedBy: gossip.suspectedBy(peerId),
       diskPercent: diskOf(peerId),
     }));
-  const machine = replica()?.machine;
+  const machine = node.replica?.machine;
   const [keys, streams] = [machine?.keyCount ?? 0, machine?.streams.size ?? 0];
   return { keys, streams, watches: changes.watchCount, diskPercent: diskOf(transport.self), peers };
 }

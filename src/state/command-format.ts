@@ -4,13 +4,7 @@
  * introduced the command.
  */
 
-import {
-  type Format,
-  optional,
-  u64,
-  type Variant,
-  type Variants,
-} from '../base/encoding/format.ts';
+import { type Format, optional, type Variant, type Variants } from '../base/encoding/format.ts';
 import type { SessionTag } from '../model/sessions/session-tag.ts';
 
 /**
@@ -80,6 +74,3 @@ export const sessionTag: Format<SessionTag | null> = optional<SessionTag>({
     acknowledgedBelow: reader.u64(),
   }),
 });
-
-/** Index and term of the log entry that a reply belongs to. */
-export const logPosition = { index: u64, term: u64 };

@@ -9,6 +9,7 @@
  */
 
 import { byteText } from '../base/text/byte-text.ts';
+import { StateRowError } from '../machine/row-chunks.ts';
 import type { KeyValue } from '../model/data.ts';
 import { formatLeaseId, type LeaseId } from '../model/lease-id.ts';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../model/limits.ts';
@@ -16,7 +17,7 @@ import type { LogBase } from '../raft/types.ts';
 import { Machine, MachineParts } from './machine.ts';
 import { numbersBehind } from './new-cluster.ts';
 import type { Rows } from './rows/rows.ts';
-import { type RowsOf, StateRowError } from './snapshots/state-rows.ts';
+import type { RowsOf } from './snapshots/state-rows.ts';
 import { machineVersions } from './versions.ts';
 import { ZnodeImporting } from './zookeeper/znode-importing.ts';
 

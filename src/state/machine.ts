@@ -9,9 +9,15 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { WireError } from '../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../base/errors.ts';
+import type { ClusterStage } from '../machine/cluster-stage.ts';
+import type { PolicyState } from '../machine/core-rows.ts';
 import { Members } from '../machine/members.ts';
-import { PolicySettings } from '../machine/policy-settings.ts';
+import { rejectedWith } from '../machine/rejected.ts';
+import type { EntryRange } from '../machine/retention.ts';
+import type { HashedState, Relief, RowBatch, StateMachine } from '../machine/state-machine.ts';
+import { VersionActive } from '../machine/versions.ts';
 import type { KeyResult, StreamState } from '../model/data.ts';
 import { keyAnswerBytesMax } from '../model/limits.ts';
 import type { SessionTag } from '../model/sessions/session-tag.ts';
@@ -21,11 +27,13 @@ import { LeaseHolders } from './auth/lease-holders.ts';
 import { StoredBytes } from './auth/stored-bytes.ts';
 import { WriteRates } from './auth/write-rates.ts';
 import { Alarms } from './cluster/alarms.ts';
-import { type ClusterStage, Lifecycle } from './cluster/lifecycle.ts';
+import { DataPolicy } from './cluster/data-policy.ts';
+import { Lifecycle } from './cluster/lifecycle.ts';
 import { MemberListings } from './cluster/member-listings.ts';
 import type { AuthView, Caller } from './commands/auth-commands.ts';
 import { needOf } from './commands/built-commands.ts';
 import type { Alarm, Listings } from './commands/cluster-commands.ts';
+import { tryDecodeCommand } from './commands/command-codec.ts';
 import type {
   ApplyMeta,
   Command,
@@ -37,8 +45,7 @@ import type {
   WriteOnce,
 } from './commands/commands.ts';
 import { isReadOnly, type PutOp, type RangeOp, type TxnOp } from './commands/key-commands.ts';
-import { rejectedWith } from '../machine/rejected.ts';
-import { kindOf, kinds } from './formats.ts';
+import { kindOf, kinds, weightOf } from './formats.ts';
 import { Idempotency } from './idempotency/idempotency.ts';
 import { FrozenKeys } from './keys/frozen-keys.ts';
 import { KeyScan } from './keys/key-scan.ts';
@@ -46,12 +53,14 @@ import { KeyTransactions } from './keys/key-transaction.ts';
 import { validateKeyOp } from './keys/key-validation.ts';
 import { type KeyStoreView, KeyValues } from './keys/key-values.ts';
 import { Leases, type LeaseView } from './leases/leases.ts';
+import { machineFormats } from './machine-formats.ts';
 import { floorAt, numbersBehind } from './new-cluster.ts';
 import { Groups } from './queues/groups.ts';
-import { type RowBatch, Rows } from './rows/rows.ts';
+import { Rows } from './rows/rows.ts';
 import { StoredRows } from './rows/stored-rows.ts';
 import { Sessions } from './sessions/sessions.ts';
-import type { FrozenState, Kind, PolicyState } from './snapshots/state-rows.ts';
+import { hashedState } from './snapshots/hashed-state.ts';
+import type { FrozenState, Kind } from './snapshots/state-rows.ts';
 import {
   chained,
   type FreezeScope,
@@ -59,11 +68,10 @@ import {
   type Timed,
   type Weight,
 } from './state-part.ts';
-import { type EntryRange, RetainedRanges } from './streams/retained-ranges.ts';
+import { RetainedRanges } from './streams/retained-ranges.ts';
 import { RetainedRecords } from './streams/retained-records.ts';
 import { StreamTable } from './streams/stream-table.ts';
 import { Streams, type StreamsView } from './streams/streams.ts';
-import { VersionActive } from './versions.ts';
 import { Znodes, type ZnodeView } from './zookeeper/znodes.ts';
 
 const restoreEnds: ErrorInfo = { code: 'STOPPING', message: 'the restore ends' };
@@ -80,7 +88,7 @@ const sequenceReused: ErrorInfo = {
 export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly rows: Rows;
   readonly storedRows: StoredRows;
-  readonly policy = new PolicySettings();
+  readonly policy = new DataPolicy();
   readonly members = new Members();
   readonly lifecycle = new Lifecycle();
   readonly listings = new MemberListings();
@@ -138,7 +146,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
 }
 
 /** The state that results from the log, and the queries that readers may run on it. */
-export class Machine {
+export class Machine implements StateMachine<Command, Reply> {
+  readonly formats = machineFormats;
   // These fields are read-only views of the parts, because only log entries may change the state.
   readonly keyChanges: KeyStoreView;
   readonly streams: StreamsView;
@@ -361,6 +370,23 @@ export class Machine {
     return { total, heap };
   }
 
+  /** The part of `weight` that is records of streams, bytes. */
+  get recordBytes(): number {
+    return this.streams.weight.total;
+  }
+
+  /** How an encoded command would help a cluster whose disks are full. */
+  reliefOf(encoded: Uint8Array): Relief {
+    const command = tryDecodeCommand(encoded);
+    if (command instanceof WireError) return 'none';
+    // The leader proposes a time checkpoint now only to delete what is overdue (lease-manager.ts).
+    if (command.op === 'expireLeases') return 'frees';
+    // Without renewals, a client of ZooKeeper would lose its connection while it deletes.
+    if (command.op === 'renewLeases') return 'sustains';
+    const write = command.op === 'writeOnce' ? { ...command.write, tag: null } : command;
+    return weightOf(write, (name) => this.stream(name) !== null) === 'frees' ? 'frees' : 'none';
+  }
+
   /** Whether a write with an idempotency key would not be executed: the key was used before, so the
    * write only gets the stored reply, or the key is invalid. */
   isRepeat(command: WriteOnce): boolean {
@@ -427,6 +453,11 @@ export class Machine {
    * the machine is copied before it changes. The call itself is cheap. */
   freeze(scope: FreezeScope = 'all'): FrozenState {
     return this.#freeze(this.#all, scope);
+  }
+
+  /** Like `freeze`, with only what is equal on all servers with equal states. */
+  freezeForHash(): HashedState {
+    return hashedState(this.freeze('replicated'), this.freezeKeys());
   }
 
   /** Like `freeze`, but instead of all rows of the disk store, the result has a batch of the rows

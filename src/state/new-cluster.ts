@@ -10,10 +10,11 @@
  * Source: docs/adr/0032.
  */
 
+import type { HistoryRow } from '../machine/core-rows.ts';
 import { revisionSkippedMax } from '../model/limits.ts';
 import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.ts';
 import { table } from './rows/tables.ts';
-import type { HistoryRow, StateRow } from './snapshots/state-rows.ts';
+import type { StateRow } from './snapshots/state-rows.ts';
 
 /** A time in 2001, in microseconds since 1970. A clock that shows less was never set. */
 const clockMicrosMin = 1_000_000_000_000_000;

@@ -4,8 +4,7 @@
  */
 
 import { list, record, u16, union, type Variants } from '../base/encoding/format.ts';
-import { error } from '../base/encoding/rejection-format.ts';
-import { logPosition } from './command-format.ts';
+import { logPosition } from '../machine/core-commands.ts';
 import { authReplies } from './commands/auth-commands.ts';
 import { clusterReplies } from './commands/cluster-commands.ts';
 import type { Reply, SingleReply } from './commands/commands.ts';
@@ -24,7 +23,6 @@ const single: Variants<SingleReply, 'kind'> = {
   ...groupReplies,
   ...authReplies,
   ...znodeReplies,
-  rejected: { code: 6, body: record({ ...logPosition, error }) },
 };
 
 const one = union<SingleReply, 'kind'>('kind', single, 'a reply');

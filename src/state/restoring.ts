@@ -6,11 +6,14 @@
  */
 
 import { PackedRows } from '../base/encoding/packed-rows.ts';
+import { StateRowError } from '../machine/row-chunks.ts';
+import type { MachineFactory, Restoring, StateHeader } from '../machine/state-machine.ts';
 import type { LogBase } from '../raft/types.ts';
 import { kindOf, kinds, rowFormats } from './formats.ts';
 import { Machine, MachineParts } from './machine.ts';
 import { Rows } from './rows/rows.ts';
-import { type FrozenState, type StateRow, StateRowError } from './snapshots/state-rows.ts';
+import { decodeRows } from './snapshots/state-codec.ts';
+import type { StateRow } from './snapshots/state-rows.ts';
 import type { StatePart } from './state-part.ts';
 
 /** The position of each kind of row in a snapshot's order. A row must not have a lower rank than
@@ -26,7 +29,7 @@ for (const [kind, { occurs }] of Object.entries(rowFormats)) {
 }
 
 /** Builds a state machine from the rows of a snapshot, one row at a time. */
-export class MachineRestoring {
+export class MachineRestoring implements Restoring<Machine> {
   readonly #base: LogBase;
   readonly #parts: MachineParts;
   readonly #keepRun: (run: Uint8Array, table: number) => void;
@@ -41,7 +44,7 @@ export class MachineRestoring {
    * is called. @default the rows are put into `rows`
    */
   constructor(
-    { base, timeMillis, version }: Omit<FrozenState, 'rows' | 'done'>,
+    { base, timeMillis, version }: StateHeader,
     rows = new Rows(),
     keepRun: (run: Uint8Array, table: number) => void = (run) => putRun(rows, run),
   ) {
@@ -67,6 +70,10 @@ export class MachineRestoring {
     if (row.kind === 'stored') this.#keepRun(row.run, row.table);
   }
 
+  takeChunk(chunk: Uint8Array): number {
+    return decodeRows(chunk, (row) => this.take(row));
+  }
+
   /** Completes the restore. @returns the machine. @throws StateRowError when rows are missing. */
   finish(): Machine {
     if (this.#once.size < onlyOnce.size) {
@@ -76,6 +83,12 @@ export class MachineRestoring {
     return new Machine(this.#base, this.#parts);
   }
 }
+
+/** Makes this program's state machines for the core. */
+export const machineFactory: MachineFactory<Machine> = {
+  create: (base, store) => new Machine(base, MachineParts.of(base, new Rows(store))),
+  restore: (header, store, keepRun) => new MachineRestoring(header, new Rows(store), keepRun),
+};
 
 function putRun(rows: Rows, run: Uint8Array): void {
   for (const [key, value] of new PackedRows([run])) rows.put(key, new Uint8Array(value ?? []));

@@ -5,9 +5,10 @@
 
 import { nameBytesMax } from '../base/encoding/text-limits.ts';
 import type { ErrorInfo } from '../base/errors.ts';
+import type { Outcome } from '../base/outcome.ts';
 import { isOneLine } from '../base/text/one-line.ts';
 import { utf8Length } from '../base/text/utf8.ts';
-import type { QuorateDefinition } from '../proto/generated/quorate/v1/quorate.ts';
+import type { QuorateDefinition } from '../proto/generated/core/quorate/v1/quorate.ts';
 import type { Decoded } from './protobuf.ts';
 
 /** The methods that only the leader can execute. */
@@ -42,6 +43,11 @@ export type OperatorRequest<Method extends OperatorMethod = OperatorMethod> = {
 export type OperatorResponse<Method extends OperatorMethod = OperatorMethod> = {
   [Each in Method]: MessageOf<Each, 'responseType'>;
 }[Method];
+
+/** Receives the outcome of an operator's request. */
+export type OperatorAnswer<Method extends OperatorMethod> = (
+  outcome: Outcome<OperatorResponse<Method>>,
+) => void;
 
 /** The most members that one CanStop request may name. */
 const stoppedMax = 256;

@@ -19,9 +19,9 @@ import {
   defaultPolicy,
   type MembershipPolicy,
 } from '../../src/cluster/membership/planner/policy.ts';
+import type { MachineVersions } from '../../src/machine/versions.ts';
 import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.ts';
 import type { KeySizes } from '../../src/state/keys/key-values.ts';
-import type { MachineVersions } from '../../src/state/versions.ts';
 import type { NetworkHabits } from './env/network.ts';
 import type { DiskHabits } from './env/sim-disk.ts';
 import type { TransportHabits } from './env/sim-transport.ts';

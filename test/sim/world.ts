@@ -6,8 +6,9 @@
 
 import type { Log } from '../../src/base/log.ts';
 import { Rng } from '../../src/base/rng.ts';
+import type { MachineVersions } from '../../src/machine/versions.ts';
 import { usualSizes } from '../../src/state/keys/key-values.ts';
-import { type MachineVersions, machineVersions } from '../../src/state/versions.ts';
+import { machineVersions } from '../../src/state/versions.ts';
 import { BootstrapChecker } from './checkers/bootstrap-checker.ts';
 import { Checkers } from './checkers/checkers.ts';
 import { ClientChecker } from './checkers/client-checker.ts';

@@ -9,6 +9,7 @@
  */
 
 import { QuorateError } from '../../base/errors.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { LogBase, Membership } from '../../raft/types.ts';
 import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.ts';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
@@ -57,9 +58,9 @@ const requestsMax = 64;
 const forPeers: Wait = { kind: 'wait', reason: 'peers', about: undefined, clusters: [] };
 
 /** The ids under which this server has entered a cluster, and its newly created log. */
-export interface NewMembership {
+export interface NewMembership<Machine extends StateMachine> {
   readonly membership: Membership;
-  readonly opened: OpenedLog;
+  readonly opened: OpenedLog<Machine>;
   /** The leader's last log index when it admitted this server; null: this server is a founder of
    * the cluster, and has nothing to catch up on. */
   readonly lastIndex: number | null;
@@ -79,12 +80,13 @@ export interface ClusterFormationOptions {
   readonly restored?: RestoredPlan | undefined;
 }
 
-export interface ClusterFormationDeps extends JoinDeps {
+export interface ClusterFormationDeps<Machine extends StateMachine = StateMachine>
+  extends JoinDeps {
   /** Creates a cluster together with other servers; null: this server never does so. */
   readonly bootstrapRunner: BootstrapRunner | null;
   readonly secrets: Secrets;
-  readonly directory: DataDirectory;
-  readonly became: (membership: NewMembership) => void;
+  readonly directory: DataDirectory<Machine>;
+  readonly became: (membership: NewMembership<Machine>) => void;
   /** Called when this server is to create a cluster alone. The loop has stopped by then. */
   readonly create: () => void;
   /** Called when the server must open its network again, with this cluster name and with the secret
@@ -93,12 +95,12 @@ export interface ClusterFormationDeps extends JoinDeps {
 }
 
 /** Finds or creates the cluster of one server. */
-export class ClusterFormation implements Search {
+export class ClusterFormation<Machine extends StateMachine = StateMachine> implements Search {
   /** The ids of the clusters that this server found, but did not join, before it created its
    * own. */
   declined: readonly string[] = [];
   readonly #options: ClusterFormationOptions;
-  readonly #deps: ClusterFormationDeps;
+  readonly #deps: ClusterFormationDeps<Machine>;
   readonly #sightings: Sightings;
   readonly #join: ClusterJoin;
   readonly #restored: RestoredStartRunner | undefined;
@@ -122,7 +124,7 @@ export class ClusterFormation implements Search {
    * this server has not begun to enter a cluster. */
   #entering: Promise<void> | null = null;
 
-  constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps) {
+  constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps<Machine>) {
     const { restored, seeds, heardBefore = [] } = options;
     this.#options = options;
     this.#deps = deps;
@@ -475,7 +477,7 @@ export class ClusterFormation implements Search {
     });
   }
 
-  #enter(membership: Membership, base: LogBase, done: (opened: OpenedLog) => void): void {
+  #enter(membership: Membership, base: LogBase, done: (opened: OpenedLog<Machine>) => void): void {
     if (this.#isClosed) return;
     const { directory, fatal } = this.#deps;
     const { promise, resolve: ended } = Promise.withResolvers<void>();

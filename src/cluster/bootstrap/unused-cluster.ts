@@ -9,8 +9,7 @@
  */
 
 import { whyIncompatible } from '../../replica/links/peers.ts';
-import type { Replica } from '../../replica/replica.ts';
-import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { ReplicaView } from '../../replica/replica-ports.ts';
 import { describeCluster } from '../../wire/status/cluster-advice.ts';
 import type { ProbedServer, Search } from '../discovery/address-prober.ts';
 import type { Seeds } from '../discovery/seeds.ts';
@@ -24,7 +23,7 @@ type UnusedClusterOptions = Pick<Intent, 'mayGiveUp' | 'usesMdns'>;
 export interface UnusedClusterDeps extends Omit<JoinDeps, 'send' | 'requests' | 'fatal'> {
   readonly seeds: Pick<Seeds, 'areGiven'>;
   readonly others: Pick<OtherClusters, 'addresses'>;
-  readonly replica: () => Replica;
+  readonly replica: () => ReplicaView;
   /**
    * Called when the cluster is given up: the server must start over with an empty data directory.
    * @param addresses where the server has found other clusters
@@ -117,7 +116,8 @@ export class UnusedCluster implements Search {
     const { replica, log } = this.#deps;
     this.#isProposing = true;
     // A failure needs no retry here, because a later round of the search decides again.
-    replica().requests.executeHere(encodeCommand({ op: 'giveUp' }), (outcome) => {
+    const { requests, machine } = replica();
+    requests.executeHere(machine.formats.encode({ op: 'giveUp' }), (outcome) => {
       this.#isProposing = false;
       if (!outcome.ok || outcome.value.kind !== 'givenUp') return;
       const cluster = describeCluster({ clusterId, address, server: handshake.name });

@@ -6,10 +6,9 @@
  * Invariant: a log counts as unused only after all its entries were applied.
  */
 
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { Entry, Membership } from '../../raft/types.ts';
 import { closeOpened, type OpenedLog } from '../../replica/data-directory.ts';
-import { decodeCommand } from '../../state/commands/command-codec.ts';
-import type { Machine } from '../../state/machine.ts';
 
 /** The most bytes per read of the log on disk. */
 const readBytesMax = 1024 * 1024;
@@ -38,11 +37,11 @@ export function checkUnused(opened: OpenedLog, done: (isUnused: boolean) => void
   });
 }
 
-function staysUnused(machine: Machine, entry: Entry): boolean {
+function staysUnused(machine: StateMachine, entry: Entry): boolean {
   try {
     if (entry.configuration !== null) machine.applyConfiguration(entry, entry.configuration);
     else if (entry.kind === 'noop') machine.applyNoop(entry);
-    else machine.apply(entry, decodeCommand(entry.data));
+    else machine.apply(entry, machine.formats.decode(entry.data));
   } catch {
     return false;
   }

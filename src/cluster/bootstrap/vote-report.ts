@@ -7,7 +7,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../wire/status/status.ts';
 import { tolerated } from '../membership/planner/tolerance.ts';
 
 /** How often a learner checks whether it has become a standby, and a voter whether missing voters

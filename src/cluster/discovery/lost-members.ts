@@ -12,8 +12,8 @@
  */
 
 import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../base/encoding/addresses.ts';
-import type { Replica } from '../../replica/replica.ts';
-import type { Tombstone } from '../../state/snapshots/state-rows.ts';
+import type { Tombstone } from '../../machine/core-rows.ts';
+import type { ReplicaView } from '../../replica/replica-ports.ts';
 import type { ClusterRelation } from '../../transport/messages/discovery-answers.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import type { JoinDeps } from '../join/join-deps.ts';
@@ -41,7 +41,7 @@ export interface LostMembersDeps extends Pick<JoinDeps, 'prober' | 'transport' |
 }
 
 /** The parts of a member that the search reads. */
-type Seeking = Pick<Replica, 'core' | 'machine'>;
+type Seeking = Pick<ReplicaView, 'core' | 'machine'>;
 
 /** A member, or an evicted server, that the cluster may have lost. */
 type Lost = Pick<Tombstone, 'peerId' | 'name'>;

@@ -7,14 +7,14 @@
  */
 
 import type { Peers } from '../../replica/links/peers.ts';
-import type { Replica } from '../../replica/replica.ts';
+import type { ReplicaView } from '../../replica/replica-ports.ts';
 import type { Handshake, PeerId } from '../../transport/transport.ts';
 import { describeCluster } from '../../wire/status/cluster-advice.ts';
 import type { ProbedServer } from './address-prober.ts';
 
 /** Halts a member if the dialled server has taken the place of its cluster. */
 export function haltIfReplaced(
-  replica: Replica | null,
+  replica: ReplicaView | null,
   { address, handshake }: ProbedServer,
   peers: Pick<Peers, 'addressesOf' | 'silentForMillis'>,
 ): void {
@@ -33,7 +33,7 @@ export function haltIfReplaced(
 }
 
 /** Halts a member if another member has found the replacement, which not all may reach. */
-export function haltIfTold(replica: Replica | null, peer: PeerId, handshake: Handshake): void {
+export function haltIfTold(replica: ReplicaView | null, peer: PeerId, handshake: Handshake): void {
   const { whyReplaced: reason, clusterId } = handshake;
   if (reason === undefined || clusterId !== replica?.identity.clusterId) return;
   const isMember = replica.core.configuration.members.some(({ peerId }) => peerId === peer);

@@ -6,9 +6,9 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import type { OtherCluster } from '../../proto/client/client-messages.ts';
 import { canConnect, type Keys, type Neighbour } from '../../transport/messages/greeting.ts';
 import { secondClusterWarning } from '../../wire/status/cluster-advice.ts';
+import type { OtherCluster } from '../../wire/status/status.ts';
 
 /** The most clusters of the same name that are reported. */
 const reportedMax = 8;

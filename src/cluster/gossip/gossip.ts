@@ -16,7 +16,7 @@ import { WireError } from '../../base/encoding/wire-error.ts';
 import type { Configuration, MemberId, MemberInfo } from '../../raft/types.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import { ProbeGraph } from '../../replica/links/probe-topology.ts';
-import type { GossipOfReplica } from '../../replica/replica.ts';
+import type { GossipOfReplica } from '../../replica/replica-ports.ts';
 import { decodeGossip, type GossipBody } from '../../transport/messages/gossip-codec.ts';
 import type {
   MemberRecord,

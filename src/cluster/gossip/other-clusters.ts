@@ -10,9 +10,9 @@
 
 import type { BaseDeps } from '../../base/base-deps.ts';
 import { KeyedTokenBucket } from '../../base/token-bucket.ts';
-import type { ClusterStatus } from '../../proto/client/client-messages.ts';
 import type { Handshake, PeerId } from '../../transport/transport.ts';
 import { secondClusterWarning } from '../../wire/status/cluster-advice.ts';
+import type { ClusterStatus } from '../../wire/status/status.ts';
 
 /** The maximum number of other clusters, and of servers counted in each. */
 const clustersMax = 8;

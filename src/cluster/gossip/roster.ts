@@ -1,5 +1,5 @@
 /**
- * The members as programs see them: the configuration says who is a member, and gossip says who
+ * The members and their health: the configuration says who is a member, and gossip says who
  * runs, and with which tags. Neither needs a majority.
  *
  * Invariant: a member is shown as dead only after it had time to refute that. A server that returns
@@ -8,12 +8,11 @@
 
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { ClusterMember } from '../../proto/client/member-events.ts';
+import type { Outcome } from '../../base/outcome.ts';
 import type { MemberInfo } from '../../raft/types.ts';
 import type { Peers } from '../../replica/links/peers.ts';
-import type { Outcome } from '../../serving/api.ts';
-import { root } from '../../state/commands/auth-commands.ts';
 import type { PeerId } from '../../transport/transport.ts';
+import type { Tags } from '../../wire/status/tags.ts';
 import type { Gossip } from './gossip.ts';
 import { gossipTiming } from './gossip-options.ts';
 
@@ -27,8 +26,22 @@ const noCluster: ErrorInfo = {
   message: 'this server is not a running member of a cluster: wait until it is ready',
 };
 
-/** The members, each name once, or why programs cannot use them now. */
-export type Members = Outcome<readonly ClusterMember[]>;
+/** A server of the cluster. */
+export interface RosterMember {
+  readonly name: string;
+  readonly memberId: number;
+  readonly peerId: PeerId;
+  readonly addresses: readonly string[];
+  readonly zone: string | null;
+  readonly tags: Tags;
+  /** When the server started, by its own clock, milliseconds since 1970. */
+  readonly startedAt: number;
+  /** A member that is only suspected counts as `alive`. */
+  readonly health: 'alive' | 'dead' | 'left' | 'unknown';
+}
+
+/** The members, each name once, or why they are not known now. */
+export type Members = Outcome<readonly RosterMember[]>;
 
 export interface RosterDeps {
   readonly clock: Clock;
@@ -41,7 +54,7 @@ export class Roster {
   readonly #deps: RosterDeps;
   readonly #listeners = new Set<() => void>();
   /** The health that is shown for each member, and since when gossip has not had it as alive. */
-  #shown = new Map<PeerId, { health: ClusterMember['health']; doubtedAt: number | null }>();
+  #shown = new Map<PeerId, { health: RosterMember['health']; doubtedAt: number | null }>();
   #members: Members = { ok: false, error: noCluster };
   /** The members of the last notification. */
   #notified: Members | null = null;
@@ -96,7 +109,7 @@ export class Roster {
       return { ok: false, error: noCluster };
     this.#judge(gossip.members);
     // A server that has lost its disk is a new member, beside a dead one of the same name.
-    const byName = new Map<string, ClusterMember>();
+    const byName = new Map<string, RosterMember>();
     for (const info of gossip.members.toSorted((one, other) => one.id - other.id)) {
       const member = this.#memberOf(info);
       const isReplaced = member.health === 'alive' || byName.get(info.name)?.health !== 'alive';
@@ -128,12 +141,11 @@ export class Roster {
     if (Number.isFinite(dueMillis)) this.#timer = clock.after(dueMillis, () => this.changed());
   }
 
-  #memberOf({ id: memberId, name, peerId }: MemberInfo): ClusterMember {
+  #memberOf({ id: memberId, name, peerId }: MemberInfo): RosterMember {
     const { gossip, peers } = this.#deps;
     const { zone = null, tags = {}, startedAt = 0 } = gossip.record(peerId) ?? {};
     const health = this.#shown.get(peerId)?.health ?? 'unknown';
     const addresses = peers.addressesOf(peerId);
-    const named = { name, kind: 'server', server: name, user: root } as const;
-    return { ...named, memberId, peerId, addresses, zone, tags, startedAt, health };
+    return { name, memberId, peerId, addresses, zone, tags, startedAt, health };
   }
 }

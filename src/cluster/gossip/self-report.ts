@@ -8,7 +8,7 @@ import type { BaseDeps } from '../../base/base-deps.ts';
 import type { Timer } from '../../base/clock.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { ScrubReport } from '../../replica/health/scrub-report.ts';
-import type { Replica } from '../../replica/replica.ts';
+import type { ReplicaView } from '../../replica/replica-ports.ts';
 import type { WriteTimes } from '../../storage/log/log-store.ts';
 import {
   type MemberRecord,
@@ -56,14 +56,14 @@ export interface SelfReportDeps extends BaseDeps {
 }
 
 /** The parts of a replica that `SelfReport` reads. */
-type Reported = Pick<Replica, 'writeTimes' | 'durableTerm' | 'stoppage'> & {
+type Reported = Pick<ReplicaView, 'writeTimes' | 'durableTerm' | 'stoppage'> & {
   readonly membership: Pick<
     MembershipRunner,
     'isLeading' | 'unhealthy' | 'standbys' | 'hasLearners'
   >;
-  readonly roundTrips: Pick<Replica['roundTrips'], 'links'>;
-  readonly alarm: Pick<Replica['alarm'], 'line'>;
-  readonly fullMembers: Pick<Replica['fullMembers'], 'sample'>;
+  readonly roundTrips: Pick<ReplicaView['roundTrips'], 'links'>;
+  readonly alarm: Pick<ReplicaView['alarm'], 'line'>;
+  readonly fullMembers: Pick<ReplicaView['fullMembers'], 'sample'>;
   readonly snapshots: { readonly scrub: Pick<ScrubReport, 'isUnfitToLead'> };
 };
 

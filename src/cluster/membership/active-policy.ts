@@ -6,11 +6,11 @@
  * together.
  */
 
+import type { PolicySetting } from '../../machine/core-commands.ts';
+import type { PolicyState } from '../../machine/core-rows.ts';
 import { validatePolicySettings } from '../../machine/policy-settings.ts';
-import type { MemberStatus, PolicyRow } from '../../proto/client/client-messages.ts';
-import type { PolicySetting } from '../../state/commands/cluster-commands.ts';
-import type { PolicyState } from '../../state/snapshots/state-rows.ts';
 import type { OperatorResponse } from '../../wire/operator-methods.ts';
+import type { MemberStatus, PolicyRow } from '../../wire/status/status.ts';
 import {
   checkPolicy,
   defaultPolicy,

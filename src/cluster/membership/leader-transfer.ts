@@ -7,9 +7,9 @@
 
 import { Backoff } from '../../base/backoff.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { Outcome } from '../../base/outcome.ts';
 import type { MemberId, Term } from '../../raft/types.ts';
 import type { PartDeps } from '../../replica/part-deps.ts';
-import type { Outcome } from '../../serving/api.ts';
 
 /** How long a leadership transfer may take, milliseconds: catching up and one election. */
 const transferMillisMax = 5000;

@@ -10,7 +10,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { PlanReport, WhyReport } from '../../proto/client/client-messages.ts';
+import type { Outcome } from '../../base/outcome.ts';
 import type { CoreStatus } from '../../raft/core.ts';
 import {
   type Configuration,
@@ -22,11 +22,11 @@ import {
 } from '../../raft/types.ts';
 import type { Driver, RejectedRequest } from '../../replica/consensus/driver.ts';
 import type { PartDeps } from '../../replica/part-deps.ts';
-import type { MembershipChanges, Replica } from '../../replica/replica.ts';
-import type { Outcome } from '../../serving/api.ts';
+import type { MembershipChanges, ReplicaView } from '../../replica/replica-ports.ts';
 import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.ts';
 import type { OperatorResponse } from '../../wire/operator-methods.ts';
 import { membersMeantBy } from '../../wire/status/member-reference.ts';
+import type { PlanReport, WhyReport } from '../../wire/status/status.ts';
 import { type Answer, LeaderTransfer } from './leader-transfer.ts';
 import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.ts';
 import { explainPlan, explainRemovals } from './planner/explain.ts';
@@ -88,7 +88,7 @@ export interface MembershipDeps
 }
 
 /** A replica whose members this runner changes. */
-export type ClusterReplica = Replica<MembershipRunner>;
+export type ClusterReplica = ReplicaView<MembershipRunner>;
 
 /** Carries out the membership changes of one server while it leads. */
 export class MembershipRunner implements MembershipChanges {

@@ -6,13 +6,14 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { Outcome } from '../../base/outcome.ts';
+import { givenUpError } from '../../machine/cluster-stage.ts';
+import type { Tombstone } from '../../machine/core-rows.ts';
 import { type Index, type MemberId, noMember } from '../../raft/types.ts';
 import type { Refs } from '../../replica/consensus/driver.ts';
 import type { Peers } from '../../replica/links/peers.ts';
-import { stopping } from '../../replica/replica.ts';
-import type { OperatorAnswer, Outcome, ReplicaApi } from '../../serving/api.ts';
-import { givenUpError } from '../../state/cluster/lifecycle.ts';
-import type { Tombstone } from '../../state/snapshots/state-rows.ts';
+import { stopping } from '../../replica/replica-ports.ts';
+import type { ReplicaApi } from '../../serving/api.ts';
 import {
   controlForRemote,
   decodeControl,
@@ -26,7 +27,7 @@ import type {
   DiscoveryReply,
 } from '../../transport/messages/peer-messages.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
-import type { LeaderMethod, OperatorRequest } from '../../wire/operator-methods.ts';
+import type { LeaderMethod, OperatorAnswer, OperatorRequest } from '../../wire/operator-methods.ts';
 import { membersMeantBy } from '../../wire/status/member-reference.ts';
 import type { ClusterReplica } from '../membership/membership-runner.ts';
 import { type StopVerdict, stopVerdicts } from '../membership/planner/requests.ts';

@@ -5,8 +5,7 @@
 
 import type { ErrorInfo } from '../../base/errors.ts';
 import { type MemberId, noMember } from '../../raft/types.ts';
-import type { OperatorAnswer } from '../../serving/api.ts';
-import type { LeaderMethod, OperatorRequest } from '../../wire/operator-methods.ts';
+import type { LeaderMethod, OperatorAnswer, OperatorRequest } from '../../wire/operator-methods.ts';
 import { membersMeantBy } from '../../wire/status/member-reference.ts';
 import { type Answer, leadsNow } from '../membership/leader-transfer.ts';
 import type { ClusterReplica } from '../membership/membership-runner.ts';

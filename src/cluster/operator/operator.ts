@@ -8,12 +8,12 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { Outcome } from '../../base/outcome.ts';
 import { durationText } from '../../base/text/units.ts';
-import type { HistoryRow, ObservedStatus } from '../../proto/client/client-messages.ts';
+import type { CoreReply } from '../../machine/core-commands.ts';
 import { noMember } from '../../raft/types.ts';
-import type { Replica } from '../../replica/replica.ts';
-import type { OperatorAnswer, Outcome } from '../../serving/api.ts';
-import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { ReplicaView } from '../../replica/replica-ports.ts';
+import type { OperatorAnswer } from '../../wire/operator-methods.ts';
 import {
   type OperatorMethod,
   type OperatorRequest,
@@ -21,6 +21,7 @@ import {
   validateNames,
 } from '../../wire/operator-methods.ts';
 import { membersMeantBy } from '../../wire/status/member-reference.ts';
+import type { HistoryRow, ObservedStatus } from '../../wire/status/status.ts';
 import type { ActivePolicy } from '../membership/active-policy.ts';
 import type { Control } from './control.ts';
 
@@ -32,7 +33,7 @@ const waitLimitMillis = 2000;
 
 export interface OperatorDeps {
   readonly control: Control;
-  readonly replica: () => Replica | null;
+  readonly replica: () => ReplicaView | null;
   readonly policy: ActivePolicy;
   readonly status: () => ObservedStatus;
 }
@@ -94,7 +95,7 @@ export class Operator {
   }
 
   #setPolicy(
-    replica: Replica,
+    replica: ReplicaView,
     text: string,
     attempts: number,
     answer: OperatorAnswer<'setPolicy'>,
@@ -106,10 +107,14 @@ export class Operator {
       if (!validated.ok) return reject({ code: 'BAD_REQUEST', message: validated.error });
       const { settings } = validated;
       const expectedIndex = replica.machine.policy().index;
-      const command = encodeCommand({ op: 'setPolicy', words: settings, expectedIndex });
+      const command = replica.machine.formats.encode({
+        op: 'setPolicy',
+        words: settings,
+        expectedIndex,
+      });
       replica.requests.execute(command, (outcome) => {
         if (!outcome.ok) return reject(outcome.error);
-        const reply = outcome.value;
+        const reply = outcome.value as CoreReply;
         if (reply.kind === 'rejected' && reply.error.code === 'CONFLICT' && attempts > 1) {
           return this.#setPolicy(replica, text, attempts - 1, answer);
         }
@@ -156,14 +161,18 @@ export class Operator {
  * this server answers from its local state, because operators need an answer most when the cluster
  * does not work.
  */
-function read<T>(replica: Replica, response: () => T, answer: (outcome: Outcome<T>) => void): void {
+function read<T>(
+  replica: ReplicaView,
+  response: () => T,
+  answer: (outcome: Outcome<T>) => void,
+): void {
   const report = (): void => answer({ ok: true, value: response() });
   if (replica.core.leader === noMember) report();
   else replica.reads.barrier(report);
 }
 
 /** The configurations that this server has applied, with member names. */
-function historyOf({ machine }: Replica): readonly HistoryRow[] {
+function historyOf({ machine }: ReplicaView): readonly HistoryRow[] {
   const names = machine.members.names();
   const named = (ids: readonly number[]): readonly string[] =>
     ids.map((id) => names.get(id) ?? `member ${id}`);

@@ -1,7 +1,7 @@
 /**
  * One server's part in the cluster, from its first handshake to its end. First the server finds or
  * creates a cluster (`ClusterFormation`), then it runs a `Replica`. This class passes network
- * events to the part concerned. The protocol front ends use its `api`.
+ * events to the part concerned. The service above the core takes part as a `NodeService`.
  *
  * Invariant: this server acknowledges nothing before its data directory contains the cluster and
  * member ids (identity is on disk before the first vote or append reply).
@@ -13,7 +13,7 @@ import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Rng } from '../../base/rng.ts';
 import { mayRejoin } from '../../machine/may-rejoin.ts';
-import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import { type Configuration, type Index, type Membership, noMember } from '../../raft/types.ts';
 import { handleStoreError } from '../../replica/checkpoints/guarded-store.ts';
 import { type Driver, Refs } from '../../replica/consensus/driver.ts';
@@ -28,10 +28,6 @@ import {
   type ReplicaListener,
   type ReplicaOptions,
 } from '../../replica/replica.ts';
-import type { Outcome, ReplicaApi } from '../../serving/api.ts';
-import { Hub } from '../../serving/messages/hub.ts';
-import { replicaApi } from '../../serving/replica-api.ts';
-import { ChangeNotifier } from '../../serving/watches/change-notifier.ts';
 import type { Greeting, Neighbour } from '../../transport/messages/greeting.ts';
 import type { ServerRole } from '../../transport/messages/member-record.ts';
 import type {
@@ -42,6 +38,7 @@ import type {
   Transport,
   TransportHandlers,
 } from '../../transport/transport.ts';
+import type { ClusterStatus, SecurityStatus } from '../../wire/status/status.ts';
 import type { Tags } from '../../wire/status/tags.ts';
 import { verdictOf } from '../../wire/status/verdict.ts';
 import { type BootstrapPlan, BootstrapRunner } from '../bootstrap/bootstrap-runner.ts';
@@ -65,15 +62,16 @@ import { Roster } from '../gossip/roster.ts';
 import { SelfReport, type SelfReportDeps } from '../gossip/self-report.ts';
 import { CatchUp } from '../join/catch-up.ts';
 import { ActivePolicy } from '../membership/active-policy.ts';
-import { type ClusterReplica, MembershipRunner } from '../membership/membership-runner.ts';
+import { MembershipRunner } from '../membership/membership-runner.ts';
 import { type HandoverCaller, OrderlyStop } from '../membership/orderly-stop.ts';
 import type { MembershipPolicy } from '../membership/planner/policy.ts';
 import { Control, type ControlDeps } from '../operator/control.ts';
 import { Operator } from '../operator/operator.ts';
+import { type NodeService, noNodeService } from './node-service.ts';
 import { backupStatus, clusterStatus, ownFindings } from './status.ts';
 
 /** The leader's request to a member that it is about to remove, and for how long that member then
- * takes no programs, milliseconds: until the removal is made, or has timed out. */
+ * takes no work, milliseconds: until the removal is made, or has timed out. */
 const vacateRequest = 'vacate';
 const vacantMillis = 25_000;
 
@@ -109,22 +107,21 @@ export interface ClusterNodeOptions extends Omit<ClusterFormationOptions, 'seeds
    * @default the server creates none with others
    */
   readonly bootstrap?: BootstrapPlan;
-  /** The limit for messages of programs that wait to be sent, and again for those that wait to be
-   * handled, bytes. @default 16 MiB */
-  readonly messageBytesMax?: number;
   /** A random id of this start of the server, shown in its status. @default not reported */
   readonly run?: string;
 }
 
-export interface ClusterNodeDeps
+export interface ClusterNodeDeps<Machine extends StateMachine = StateMachine>
   extends BaseDeps,
-    Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace' | 'newTokenKey'>,
+    Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace'>,
     Pick<ClusterFormationDeps, 'create' | 'startOver' | 'secrets'>,
     Pick<ControlDeps, 'validateNewcomer'>,
     Pick<UnusedClusterDeps, 'gaveUp'> {
   readonly rng: Rng;
   readonly transport: Transport;
-  readonly directory: DataDirectory;
+  readonly directory: DataDirectory<Machine>;
+  /** The node keeps the service, but does not call it before `start`. @default it has none */
+  readonly service?: NodeService<Machine>;
   readonly gossip: GossipPorts;
   /** The number of clients that are connected to this server, by any protocol. @default 0 */
   readonly clients?: () => number;
@@ -165,6 +162,8 @@ export interface ClusterNodeDeps
   readonly fatal: (reason: string) => void;
 }
 
+type NodeReplica<Machine extends StateMachine> = Replica<Machine, MembershipRunner>;
+
 /** The events that all parts receive, whether this server is a member or not. */
 interface Part {
   linkUp?(peer: PeerId): void;
@@ -173,27 +172,26 @@ interface Part {
 }
 
 /** Connects one server's transport, gossip, search for a cluster, and replica. */
-export class ClusterNode {
-  readonly api: ReplicaApi;
+export class ClusterNode<Machine extends StateMachine = StateMachine> {
   readonly roster: Roster;
-  readonly programs: Hub;
+  readonly operator: Operator;
   readonly strangers: Strangers;
   readonly #options: ClusterNodeOptions;
-  readonly #deps: ClusterNodeDeps;
+  readonly #deps: ClusterNodeDeps<Machine>;
   readonly #space: SpaceWaiter;
   readonly #refs: Refs;
-  readonly #peers: Peers;
+  readonly peers: Peers;
   readonly #others: OtherClusters;
-  readonly #gossip: Gossip;
-  readonly #control: Control;
+  readonly gossip: Gossip;
+  readonly control: Control;
   /** The addresses at which this server looks for its cluster. */
   readonly seeds: Seeds;
   readonly #prober: AddressProber;
   readonly #search: PeerSearch;
   readonly #unused: UnusedCluster;
-  readonly #leaders: LeaderTracker;
+  readonly leaders: LeaderTracker;
   readonly #report: SelfReport;
-  readonly #changes: ChangeNotifier;
+  readonly #service: NodeService<Machine>;
   readonly #votes: VoteReport;
   readonly #handover: OrderlyStop;
   readonly #policy: ActivePolicy;
@@ -201,17 +199,18 @@ export class ClusterNode {
    * answer bootstrap members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
   /** Finds or creates a cluster; null once this server is a member. */
-  #formation: ClusterFormation | null = null;
+  #formation: ClusterFormation<Machine> | null = null;
   /** This server's Raft core, log and state machine; null until the server is in a cluster. */
-  #replica: ClusterReplica | null = null;
+  #replica: NodeReplica<Machine> | null = null;
   #catchUp: CatchUp | null = null;
   #removedAt: Index | null = null;
   #hasServed = false;
   #isStopped = false;
 
-  constructor(options: ClusterNodeOptions, deps: ClusterNodeDeps) {
+  constructor(options: ClusterNodeOptions, deps: ClusterNodeDeps<Machine>) {
     this.#options = options;
-    const waitsForSpace = (is: boolean): void => this.#peers.announce({ waitsForSpace: is });
+    this.#service = deps.service ?? noNodeService;
+    const waitsForSpace = (is: boolean): void => this.peers.announce({ waitsForSpace: is });
     this.#space = new SpaceWaiter({ ...deps, waitsForSpace });
     this.#deps = { ...deps, directory: this.#space.around(deps.directory) };
     this.#refs = new Refs(deps.rng);
@@ -222,18 +221,15 @@ export class ClusterNode {
     };
     const machineVersion = options.replica.versions.newest;
     const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
-    this.#peers = new Peers(self, options.addressBook, { transport, clock, log, save });
-    const peers = this.#peers;
+    this.peers = new Peers(self, options.addressBook, { transport, clock, log, save });
+    const peers = this.peers;
     const { zone = null, host = null, role = 'any', leavesOnStop } = options;
     const reported = { ...self, zone, host, role, leavesOnStop };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
     const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
-    this.#gossip = new Gossip(reported, { ...world, changed: () => this.roster.changed() });
-    const gossip = this.#gossip;
+    this.gossip = new Gossip(reported, { ...world, changed: () => this.roster.changed() });
+    const gossip = this.gossip;
     this.roster = new Roster({ clock, self: transport.self, gossip, peers });
-    const { messageBytesMax = 16 * 1024 * 1024 } = options;
-    const messaging = { ...world, gossip, roster: this.roster, meters: deps.meters };
-    this.programs = new Hub(messageBytesMax, messaging);
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const resolve = (address: string) => transport.resolve(address);
     const sources = options.seedSources ?? [];
@@ -244,62 +240,35 @@ export class ClusterNode {
     this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt, foreignAt });
     const isInOtherCluster = (name: string): boolean => this.#others.hasServerNamed(name);
     this.strangers = new Strangers({ clock, log, isInOtherCluster });
-    const asReplica = (): ClusterReplica => this.#replica as ClusterReplica;
+    const asReplica = (): NodeReplica<Machine> => this.#replica as NodeReplica<Machine>;
     this.#policy = new ActivePolicy(options.policy, () => asReplica().machine.policy());
     const searching = { ...world, gossip, seeds, prober: this.#prober, replica: asReplica };
     this.#search = new PeerSearch(searching);
     this.#unused = new UnusedCluster(options.intent, { ...searching, gaveUp: deps.gaveUp });
-    this.#control = this.#makeControl();
-    this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
+    this.control = this.#makeControl();
+    this.leaders = new LeaderTracker({ clock, log, meters: deps.meters });
     const { loopDelayMillis } = deps.gossip;
-    const replica = (): ClusterReplica | null => this.#replica;
+    const replica = (): NodeReplica<Machine> | null => this.#replica;
     const isMissed = (): boolean => this.strangers.isMissed;
     this.#report = new SelfReport({ ...deps, gossip, loopDelayMillis, replica, isMissed });
-    const serving = (): Outcome<ClusterReplica> => this.#serving();
-    this.#changes = new ChangeNotifier({ clock, serving });
-    this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
-    this.#handover = new OrderlyStop({ ...world, gossip, control: this.#control, replica });
-    this.api = this.#makeApi();
-  }
-
-  #makeApi(): ReplicaApi {
-    const replica = (): ClusterReplica | null => this.#replica;
-    const status = (): ClusterStatus => this.#status();
-    return replicaApi({
-      ...this.#deps,
-      replica,
-      status,
-      startsAsMember: this.#options.intent.kind === 'member',
-      serving: () => this.#serving(),
-      isEarly: () => this.#formation?.isEarly === true,
-      isStopping: () => this.#handover.hasBegun,
-      served: () => {
-        this.#hasServed = true;
-      },
-      notMember: () => this.#notMember(),
-      peers: this.#peers,
-      gossip: this.#gossip,
-      leaders: this.#leaders,
-      roster: this.roster,
-      programs: this.programs,
-      changes: this.#changes,
-      operator: new Operator({ control: this.#control, replica, status, policy: this.#policy }),
-      control: this.#control,
-    });
+    this.#votes = new VoteReport({ clock, log, status: () => this.status() });
+    this.#handover = new OrderlyStop({ ...world, gossip, control: this.control, replica });
+    const status = (): ClusterStatus => this.status();
+    this.operator = new Operator({ control: this.control, replica, status, policy: this.#policy });
   }
 
   /** All parts, in the order in which they receive link events. They stop in reverse order. */
   get #parts(): readonly Part[] {
     const parts = [
       this.#deps.transport,
-      // The replica comes before `#peers`, because on a lost link it needs the peer's handshake,
-      // which `#peers` forgets.
+      // The replica comes before `peers`, because on a lost link it needs the peer's handshake,
+      // which `peers` forgets.
       this.#replica,
-      this.#peers,
-      this.#gossip,
+      this.peers,
+      this.gossip,
       this.#report,
-      this.programs,
-      this.#control,
+      this.#service,
+      this.control,
       this.#search,
       this.#bootstrapRunner,
       this.#formation,
@@ -316,7 +285,7 @@ export class ClusterNode {
   /** Starts the transport, and then runs as the given member. If `member` is null, looks for a
    * cluster to join or create. */
   async start(
-    member: { readonly membership: Membership; readonly opened: OpenedLog } | null,
+    member: { readonly membership: Membership; readonly opened: OpenedLog<Machine> } | null,
   ): Promise<void> {
     this.#bootstrapRunner = this.#makeBootstrapRunner(member?.membership.clusterId ?? null);
     if (member === null) this.#formation = this.#makeFormation();
@@ -326,7 +295,7 @@ export class ClusterNode {
       this.#begin(member.membership, member.opened);
     }
     await this.#deps.transport.start(this.#handlers());
-    this.#gossip.start();
+    this.gossip.start();
     this.#report.start();
     if (member === null) return this.#formation?.start();
     this.#replica?.start();
@@ -335,17 +304,17 @@ export class ClusterNode {
   }
 
   /** Becomes the first member of a cluster that this server created alone. */
-  found(membership: Membership, opened: OpenedLog): void {
+  found(membership: Membership, opened: OpenedLog<Machine>): void {
     this.#formation?.stop(true);
     this.#bootstrapRunner?.joined(membership.clusterId);
     this.#became({ membership, opened, lastIndex: null });
   }
 
-  /** Gives away this server's programs, leadership and vote before it stops, as far as possible,
+  /** Gives away this server's work, leadership and vote before it stops, as far as possible,
    * and then calls `done`. The caller limits the time, and then calls `stop`. */
   handOver(caller: HandoverCaller, done: () => void): void {
     if (this.#removedAt !== null) return done();
-    this.programs.drain(() => {
+    this.#service.drain(() => {
       if (this.#removedAt === null && !this.#isStopped) this.#handover.begin(caller, done);
       else done();
     });
@@ -364,15 +333,15 @@ export class ClusterNode {
 
   /** What this server tells anybody about itself. */
   get greeting(): Greeting {
-    const { name, clusterName: cluster } = this.#peers.self;
+    const { name, clusterName: cluster } = this.peers.self;
     const asMember = { name, state: 'member', ...this.#deps.secrets.own() } as const;
     return { ...(this.#formation?.greeting ?? asMember), cluster };
   }
 
   /** Handles a greeting that mDNS has brought, or a knock. Other clusters are of no concern. */
   heard(neighbour: Neighbour): void {
-    const { state, cluster = this.#peers.self.clusterName } = neighbour.greeting;
-    const { clusterName, takesClusterName } = this.#peers.self;
+    const { state, cluster = this.peers.self.clusterName } = neighbour.greeting;
+    const { clusterName, takesClusterName } = this.peers.self;
     if (state === 'member' && cluster !== clusterName && !takesClusterName) return;
     if (this.#formation === null) this.strangers.heard(neighbour, this.#deps.secrets.own());
     else this.#formation.heard(neighbour);
@@ -380,7 +349,7 @@ export class ClusterNode {
 
   /** Handles a server whose handshake did not fit when this server dialled it. */
   #rejectedAt(server: ProbedServer): void {
-    haltIfReplaced(this.#replica, server, this.#peers);
+    haltIfReplaced(this.#replica, server, this.peers);
     // A member that has halted misses nobody: its knock would alarm the cluster that replaced it.
     if (this.#replica?.halted !== null || !this.#others.has(server.peer)) return;
     // Neighbours that mDNS announces are dialled too, and nobody misses those.
@@ -396,7 +365,7 @@ export class ClusterNode {
 
   /** Replaces the tags in this server's gossip record. */
   setTags(tags: Tags): void {
-    this.#gossip.setTags(tags);
+    this.gossip.setTags(tags);
   }
 
   #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
@@ -404,8 +373,8 @@ export class ClusterNode {
     if (bootstrap === null) return null;
     return new BootstrapRunner(bootstrap, clusterId, {
       ...this.#deps,
-      peers: this.#peers,
-      send: (peer, message) => this.#control.send(peer, message),
+      peers: this.peers,
+      send: (peer, message) => this.control.send(peer, message),
       intent: this.#options.intent,
       hasPeers: this.seeds.areGiven,
       discovered: (addresses) => this.#formation?.learnedOf(addresses),
@@ -413,14 +382,14 @@ export class ClusterNode {
     });
   }
 
-  #makeFormation(): ClusterFormation {
+  #makeFormation(): ClusterFormation<Machine> {
     const options = { ...this.#options, seeds: this.seeds };
     return new ClusterFormation(options, {
       ...this.#deps,
       bootstrapRunner: this.#bootstrapRunner,
-      peers: this.#peers,
-      requests: this.#control.requests,
-      send: (peer, message) => this.#control.send(peer, message),
+      peers: this.peers,
+      requests: this.control.requests,
+      send: (peer, message) => this.control.send(peer, message),
       became: (membership) => this.#became(membership),
       prober: this.#prober,
     });
@@ -429,7 +398,7 @@ export class ClusterNode {
   #makeControl(): Control {
     return new Control({
       ...this.#deps,
-      peers: this.#peers,
+      peers: this.peers,
       refs: this.#refs,
       replica: () => this.#replica,
       bootstrap: (peer, message) =>
@@ -443,7 +412,7 @@ export class ClusterNode {
   }
 
   /** Starts running as a member, once this server's new membership is on disk. */
-  #became({ membership, opened, lastIndex }: NewMembership): void {
+  #became({ membership, opened, lastIndex }: NewMembership<Machine>): void {
     const declined = this.#formation?.declined;
     this.#formation = null;
     if (lastIndex !== null) this.#catchUp = new CatchUp('joining', lastIndex, this.#deps);
@@ -453,42 +422,46 @@ export class ClusterNode {
   }
 
   /** Creates the `Replica` for an opened log. The caller must still call its `start`. */
-  #begin(membership: Membership, opened: OpenedLog): ClusterReplica {
+  #begin(membership: Membership, opened: OpenedLog<Machine>): NodeReplica<Machine> {
     const isNew = this.#replica === null;
-    const replica: ClusterReplica = new Replica(this.#options.replica, membership, opened, {
+    const replica: NodeReplica<Machine> = new Replica(this.#options.replica, membership, opened, {
       ...this.#deps,
-      clock: this.#gossip.clock,
+      clock: this.gossip.clock,
       refs: this.#refs,
-      peers: this.#peers,
-      gossip: this.#gossip,
-      askMember: (...request) => this.#control.askMember(...request),
+      peers: this.peers,
+      gossip: this.gossip,
+      askMember: (...request) => this.control.askMember(...request),
+      serve: this.#service.serve,
+      combine: this.#service.combine,
       listener: this.#listener(() => replica),
       membership: (...parts) => this.#makeMembership(...parts),
     });
-    this.api.onMemberRequest(termStartsRequest, () => replica.history.answer());
-    this.#control.memberMethods.set(vacateRequest, (empty, answer) => {
+    this.control.memberMethods.set(termStartsRequest, (_, answer) =>
+      answer(replica.history.answer()),
+    );
+    this.control.memberMethods.set(vacateRequest, (empty, answer) => {
       const moved = this.#deps.askClientsToLeave();
-      this.programs.drain(() => void moved.then(() => answer(empty)), vacantMillis);
+      this.#service.drain(() => void moved.then(() => answer(empty)), vacantMillis);
     });
     this.#replica = replica;
-    this.#changes.renewed(replica.machine);
+    this.#service.begun();
     if (isNew) {
-      const { incarnation } = this.#peers.self;
+      const { incarnation } = this.peers.self;
       const clusterIds = replica.origin.configuration.replaces?.map(({ clusterId }) => clusterId);
-      if (clusterIds?.length) this.#peers.announce({ replaces: { clusterIds } });
-      this.#peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
-      this.#gossip.becameMember({ ...membership, incarnation });
+      if (clusterIds?.length) this.peers.announce({ replaces: { clusterIds } });
+      this.peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
+      this.gossip.becameMember({ ...membership, incarnation });
       this.#reportMembers();
     }
     return replica;
   }
 
-  #makeMembership(replica: Replica, driver: Driver, configuration: Configuration) {
+  #makeMembership(replica: Replica<Machine>, driver: Driver, configuration: Configuration) {
     return new MembershipRunner(replica.identity.memberId, configuration, {
-      clock: this.#gossip.clock,
+      clock: this.gossip.clock,
       log: this.#deps.log,
       refs: this.#refs,
-      gossip: this.#gossip,
+      gossip: this.gossip,
       driver,
       core: replica.core,
       policy: () => this.#policy.policy,
@@ -498,8 +471,8 @@ export class ClusterNode {
       joinBytes: () => replica.fullMembers.joinBytes,
       vacate: (id, done) => {
         const runs = replica.core.status().progress.get(id)?.recentlyActive === true;
-        if (!runs && !this.programs.isUsed(this.#peers.peerOf(id) ?? '')) return done();
-        this.#control.askMember(id, vacateRequest, new Uint8Array(), done);
+        if (!runs && !this.#service.isUsed(this.peers.peerOf(id) ?? '')) return done();
+        this.control.askMember(id, vacateRequest, new Uint8Array(), done);
       },
     });
   }
@@ -508,7 +481,7 @@ export class ClusterNode {
 
   #handlers(): TransportHandlers {
     return {
-      handshake: (peer, path) => this.#peers.handshake(peer, path),
+      handshake: (peer, path) => this.peers.handshake(peer, path),
       handshakeDone: (peer, handshake, path) => this.#handshakeDone(peer, handshake, path),
       linkUp: (peer) => {
         this.#hasServed = true;
@@ -520,7 +493,7 @@ export class ClusterNode {
       rejected: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
       copyDetected: this.#deps.copyDetected,
       frames: (peer, channel, frames) => this.#frames(peer, channel, frames),
-      published: (bytes) => this.#gossip.published(bytes),
+      published: (bytes) => this.gossip.published(bytes),
       discovered: (peer, addresses) => {
         if (peer === this.#deps.transport.self) return addresses.forEach(this.#ownKeyAt, this);
         (this.#formation ?? this.#search).discovered(peer, addresses);
@@ -529,7 +502,7 @@ export class ClusterNode {
   }
 
   #handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null {
-    const reason = this.#peers.handshakeDone(peer, handshake, path);
+    const reason = this.peers.handshakeDone(peer, handshake, path);
     if (reason === null) this.#others.accepted(handshake);
     else this.#search.rejected(peer, handshake, reason);
     if (reason === null) haltIfTold(this.#replica, peer, handshake);
@@ -537,7 +510,7 @@ export class ClusterNode {
     // which handles it.
     if (reason !== null || !this.#deps.transport.isLinked(peer)) return reason;
     this.#formation?.seen(peer, handshake);
-    this.#control.handshakeRepeated(peer);
+    this.control.handshakeRepeated(peer);
     this.#search.linkUp(peer);
     return null;
   }
@@ -549,9 +522,9 @@ export class ClusterNode {
 
   #frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
     try {
-      if (channel === 'gossip') this.#gossip.frames(peer, frames);
-      else if (channel === 'messages') this.programs.messenger.frames(peer, frames);
-      else if (channel === 'control') for (const frame of frames) this.#control.frame(peer, frame);
+      if (channel === 'gossip') this.gossip.frames(peer, frames);
+      else if (channel === 'messages') this.#service.frames(peer, frames);
+      else if (channel === 'control') for (const frame of frames) this.control.frame(peer, frame);
       else this.#replica?.frames(peer, channel, frames);
     } catch (error) {
       if (handleStoreError(error, this.#deps.log)) return;
@@ -562,29 +535,29 @@ export class ClusterNode {
 
   // ---- replica events ----
 
-  #listener(replica: () => ClusterReplica): ReplicaListener {
+  #listener(replica: () => NodeReplica<Machine>): ReplicaListener<Machine> {
     const { log, fatal } = this.#deps;
     return {
       roleChanged: (role, term, leader) => {
         const name = replica().membership.nameOf(leader);
-        this.#leaders.changed(leader === noMember ? null : name, term);
+        this.leaders.changed(leader === noMember ? null : name, term);
         log.debug({ role, term, leader: name, hasLeader: leader !== noMember }, 'role changed');
       },
       applied: (index) => this.#applied(index),
       configurationApplied: (index, configuration) => {
         this.#configured(replica(), index, configuration);
       },
-      hasListeners: () => this.#changes.hasListeners,
-      campaigned: () => this.#leaders.campaigned(),
+      hasListeners: () => this.#service.hasListeners,
+      campaigned: () => this.leaders.campaigned(),
       ticked: (leader) => {
-        this.#leaders.ticked(() => replica().links.whyNoLeader());
+        this.leaders.ticked(() => replica().links.whyNoLeader());
         if (leader === noMember) return;
         this.#votes.ticked(replica().reads.hasBeenCurrent, this.#policy.policy.votersWanted);
       },
       halted: ({ kind, reason }) => {
         log.error({ reason }, 'this server takes no part in its cluster any more');
-        this.#leaders.changed(null);
-        if (kind === 'replaced') this.#peers.announce({ whyReplaced: reason });
+        this.leaders.changed(null);
+        if (kind === 'replaced') this.peers.announce({ whyReplaced: reason });
       },
       replaced: (opened) => {
         const next = this.#begin(replica().identity, opened);
@@ -599,16 +572,16 @@ export class ClusterNode {
 
   #applied(index: Index): void {
     this.#catchUp?.applied(index);
-    this.#changes.applied();
+    this.#service.applied();
   }
 
   #configured(
-    { identity: own, membership }: ClusterReplica,
+    { identity: own, membership }: NodeReplica<Machine>,
     index: Index,
     configuration: Configuration,
   ): void {
-    this.#peers.committed(index, configuration);
-    this.#control.configured(index);
+    this.peers.committed(index, configuration);
+    this.control.configured(index);
     this.#votes.configured();
     const joint = configuration.votersOutgoing.length > 0;
     const voters = configuration.voters.map((id) => membership.nameOf(id));
@@ -620,7 +593,7 @@ export class ClusterNode {
     else log.info(fields, 'membership');
     // Configurations before this server's admission do not show whether it is a member.
     if (index < own.joinIndex) return;
-    this.#peers.reconcile(configuration);
+    this.peers.reconcile(configuration);
     this.#reportMembers();
     if (configuration.members.some(({ id }) => id === own.memberId)) return;
     this.#removed(index, mayRejoin(configuration.reason));
@@ -633,7 +606,7 @@ export class ClusterNode {
     if (others.length === members.length) return;
     const located = others.map(({ peerId }) => ({
       peerId,
-      addresses: this.#peers.addressesOf(peerId),
+      addresses: this.peers.addressesOf(peerId),
     }));
     this.#deps.otherMembers?.(located);
   }
@@ -642,44 +615,56 @@ export class ClusterNode {
     // A halted member must keep its log, which an eviction would set aside.
     if (this.#removedAt !== null || this.#replica?.halted) return;
     this.#removedAt = index;
-    this.#control.removed();
+    this.control.removed();
     this.#deps.removed(index, canRejoin);
     this.#handover.stop();
   }
 
-  // ---- for the API ----
+  // ---- for the service ----
 
-  /** The running replica, or the error for clients if this server is in no cluster or has
-   * stopped. */
-  #serving(): Outcome<ClusterReplica> {
-    const replica = this.#replica;
-    if (replica === null) return { ok: false, error: this.#notMember() };
-    if (replica.stopped !== null) return { ok: false, error: replica.stopped };
-    return { ok: true, value: replica };
+  /** This server's replica; null until the server is in a cluster. A snapshot replaces it. */
+  get replica(): Replica<Machine> | null {
+    return this.#replica;
+  }
+
+  /** Whether this server is in no cluster, and only waits for servers that are not started yet. */
+  get isEarly(): boolean {
+    return this.#formation?.isEarly === true;
+  }
+
+  /** Whether this server is handing over before it stops. */
+  get isStopping(): boolean {
+    return this.#handover.hasBegun;
+  }
+
+  /** Notes for the status that this server has taken a client's command. */
+  served(): void {
+    this.#hasServed = true;
   }
 
   /** The `MemberRecord.backupAt` of each other member that takes backups. */
   othersBackupTimes(): readonly number[] {
-    const others = this.#status().members.filter(
+    const others = this.status().members.filter(
       ({ peerId }) => peerId !== this.#deps.transport.self,
     );
-    return others.flatMap(({ peerId }) => this.#gossip.record(peerId)?.backupAt ?? []);
+    return others.flatMap(({ peerId }) => this.gossip.record(peerId)?.backupAt ?? []);
   }
 
-  #status(): ClusterStatus {
+  /** The cluster as this server sees it. */
+  status(): ClusterStatus {
     const status = clusterStatus({
-      peers: this.#peers,
-      gossip: this.#gossip,
+      peers: this.peers,
+      gossip: this.gossip,
       roster: this.roster,
-      clock: this.#gossip.clock,
+      clock: this.gossip.clock,
       selfPeerId: this.#deps.transport.self,
       replica: this.#replica,
       waitingFor: this.#formation?.waitingFor() ?? null,
       otherClusters: [
         ...this.#others.list(),
-        ...this.strangers.clusters(this.#peers.self.clusterName),
+        ...this.strangers.clusters(this.peers.self.clusterName),
       ],
-      leaderless: this.#leaders.leaderless(),
+      leaderless: this.leaders.leaderless(),
       gossipSent: this.#deps.transport.gossipSent(),
       clients: this.#deps.clients?.() ?? 0,
       error: this.#deps.error?.() ?? null,
@@ -687,12 +672,12 @@ export class ClusterNode {
     });
     const { run: id } = this.#options;
     const wallMillis = this.#deps.clock.wallMillis();
-    const backup = backupStatus(status, this.#gossip, wallMillis);
+    const backup = backupStatus(status, this.gossip, wallMillis);
     const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
     const waitingFor = status.self.waitingFor && this.#withSeedProblems(status.self.waitingFor);
     const self = { ...status.self, waitingFor, ...run, ...this.#deps.security?.() };
     const observed = { ...status, ...(backup && { backup }), self };
-    const own = this.#replica === null ? [] : ownFindings(this.#replica, observed, this.#gossip);
+    const own = this.#replica === null ? [] : ownFindings(this.#replica, observed, this.gossip);
     return { ...observed, verdict: verdictOf(observed, own, wallMillis) };
   }
 
@@ -703,7 +688,8 @@ export class ClusterNode {
     return [waitingFor, ...problems].join('; ');
   }
 
-  #notMember(): ErrorInfo {
+  /** The error for requests while this server is in no cluster. */
+  notMember(): ErrorInfo {
     const waitingFor = this.#withSeedProblems(this.#formation?.waitingFor() ?? 'its start');
     return {
       code: 'NOT_MEMBER',

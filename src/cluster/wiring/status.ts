@@ -5,21 +5,20 @@
  */
 
 import { futureBackupMillisMax } from '../../base/limits.ts';
-import type {
-  ClusterStatus,
-  Finding,
-  Health,
-  MemberStatus,
-  ObservedStatus,
-} from '../../proto/client/client-messages.ts';
 import { isVoter } from '../../raft/configuration/quorum.ts';
 import type { CoreStatus } from '../../raft/core.ts';
 import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.ts';
 import { whyNoLeader } from '../../replica/leader-tracker.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.ts';
-import { heldBackAlarm } from '../../wire/status/cluster-advice.ts';
 import { isAble } from '../../wire/status/fit-members.ts';
+import type {
+  ClusterStatus,
+  Finding,
+  Health,
+  MemberStatus,
+  ObservedStatus,
+} from '../../wire/status/status.ts';
 import { advised, findingOf } from '../../wire/status/verdict.ts';
 import type { Roster } from '../gossip/roster.ts';
 import { stallingLinks } from '../gossip/stalling-links.ts';
@@ -135,9 +134,10 @@ function statusOfMember(own: ClusterReplica, sources: StatusSources): ObservedSt
 }
 
 /** The most serious alarm that needs an operator. */
-function alarmOf({ alarm, states, snapshots, quota, retention }: ClusterReplica): string | null {
-  // A stream that is held back may be why the quota is full, so the two alarms come together.
-  const ofData = [quota.line, retention.line].filter((line) => line !== null).join('; ') || null;
+function alarmOf({ alarm, states, snapshots, service }: ClusterReplica): string | null {
+  // One alarm of the service may be the cause of another, so they come together.
+  const lines = service.alarms().flatMap(([, , line]) => line ?? []);
+  const ofData = lines.join('; ') || null;
   return alarm.line ?? states.line ?? snapshots.scrub.line ?? snapshots.receiver.line ?? ofData;
 }
 
@@ -148,26 +148,25 @@ export function ownFindings(
   { leader, members, self, missingLinks = '' }: ObservedStatus,
   gossip: StatusSources['gossip'],
 ): readonly Finding[] {
-  const { alarm, states, snapshots, quota, retention, machine } = own;
+  const { alarm, states, snapshots, service } = own;
   const alarms = [
     ['full', `${self.name} has a full disk`, alarm.line],
     ['states', 'the members have different states', states.line],
     ['damaged', `${self.name} has damaged files`, snapshots.scrub.line],
     ['snapshot', `${self.name} has no space to catch up`, snapshots.receiver.line],
-    ['quota', `the data ${quota.isFull ? 'has reached' : 'is near'} its limit`, quota.line],
-    ['retention', heldBackAlarm, retention.line],
+    ...service.alarms(),
   ] as const;
   const leading = members.find(({ memberId }) => memberId === leader?.memberId);
   // Each server has limits of its own, but only those of the leader reject writes.
   const stoppage =
     self.role === 'leader' ? own.stoppage : gossip.record(leading?.peerId ?? '')?.stoppage;
-  const outages = [stoppage ?? [], machine.alarms.length > 0 ? ('raised' as const) : []].flat();
   // Raft works around a missing link, but keeps sending on one that stalls. So that is a fault.
   const ends = stallingLinks(own.core.configuration.members, gossip).flat();
   const stalling = [...new Set(ends.map(({ name }) => name))];
   const ofLinks = findingOf('links', 'warning', ['a link stalls', missingLinks], stalling);
   return [
-    ...outages.map((kind) => findingOf(kind, 'outage', outageTexts[kind])),
+    ...(stoppage === undefined ? [] : [findingOf(stoppage, 'outage', outageTexts[stoppage])]),
+    ...service.outages(),
     ...(stalling.length > 0 && missingLinks !== '' ? [ofLinks] : []),
     ...alarms.flatMap(([kind, summary, line]) =>
       line === null ? [] : findingOf(kind, 'alarm', [summary, line], [self.name]),
@@ -192,7 +191,6 @@ function splitOf(members: ObservedStatus['members'], gossip: RecordSource): read
 const outageTexts = {
   limit: advised('the data has reached its limit', 'the leader accepts only writes that free some'),
   stalled: advised('the leader commits nothing', 'check the disks and the network of the voters'),
-  raised: advised('an operator has raised an alarm', 'clear it with "etcdctl alarm disarm"'),
 } as const;
 
 function scrubOf({ snapshots }: ClusterReplica): ClusterStatus['self']['scrub'] {

@@ -2,7 +2,7 @@
  * A checkpoint: the state of a machine between two entries, as one batch of its store. The batch
  * has the changed rows, the parts of the state that live on the heap, and a header.
  *
- *   C number   a chunk of the heap parts' rows (state/snapshots/state-codec.ts)
+ *   C number   a chunk of the heap parts' rows (machine/row-chunks.ts)
  *   D          a digest of these chunks, so that a missing or an old one is noticed
  *   H          cluster, last entry, time and version (storage/codecs/snapshot-codec.ts)
  *
@@ -12,13 +12,11 @@
 import { compareBytes } from '../../base/byte-order.ts';
 import type { ReadableStore } from '../../base/store.ts';
 import { type RowChanges, type RowReader, StoreDamageError } from '../../base/store.ts';
+import { numberKey, rowsIn, withPrefix } from '../../base/store-keys.ts';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.ts';
+import { RowChunks } from '../../machine/row-chunks.ts';
 import { StateDigest } from '../../machine/state-digest.ts';
-import type { Machine } from '../../state/machine.ts';
-import { MachineRestoring } from '../../state/restoring.ts';
-import { type RowBatch, Rows, rowsIn } from '../../state/rows/rows.ts';
-import { numberKey, withPrefix } from '../../state/rows/tables.ts';
-import { decodeRows, StateChunks } from '../../state/snapshots/state-codec.ts';
+import type { MachineFactory, RowBatch, StateMachine } from '../../machine/state-machine.ts';
 import {
   decodeSnapshotHeader,
   encodeSnapshotHeader,
@@ -36,19 +34,19 @@ export class Checkpoint {
   heapBytes = 0;
   readonly #store: RowReader;
   readonly #batch: RowBatch;
-  readonly #chunks: StateChunks;
+  readonly #chunks: RowChunks<unknown>;
   readonly #release: () => void;
   readonly #digest = new StateDigest();
   readonly #changes: (readonly [string, Uint8Array | null])[] = [];
   #count = 0;
 
   /** @param store the state machine's store, which must already have all earlier checkpoints */
-  constructor(clusterId: string, machine: Machine, store: RowReader) {
+  constructor(clusterId: string, machine: StateMachine, store: RowReader) {
     const { base, timeMillis, version, rows, done, batch } = machine.takeCheckpoint();
     this.header = { clusterId, base, timeMillis, version };
     this.#store = store;
     this.#batch = batch;
-    this.#chunks = new StateChunks(rows);
+    this.#chunks = new RowChunks(machine.formats.row, rows);
     this.#release = done;
   }
 
@@ -105,12 +103,16 @@ export function checkpointHeader(store: RowReader): SnapshotHeader | null {
 }
 
 /** Builds the machine of a checkpoint. @throws StoreDamageError, WireError, StateRowError */
-export function restoreCheckpoint(header: SnapshotHeader, store: ReadableStore): Machine {
-  const restoring = new MachineRestoring(header, new Rows(store));
+export function restoreCheckpoint<Machine extends StateMachine>(
+  machines: MachineFactory<Machine>,
+  header: SnapshotHeader,
+  store: ReadableStore,
+): Machine {
+  const restoring = machines.restore(header, store);
   const digest = new StateDigest();
   for (const [, chunk] of rowsIn(store, withPrefix(chunkPrefix))) {
     digest.bytes(chunk);
-    decodeRows(chunk, (row) => restoring.take(row));
+    restoring.takeChunk(chunk);
   }
   if (decodeUtf8(store.get(digestKey) ?? new Uint8Array()) !== digest.hex()) {
     throw new StoreDamageError('the chunks of the checkpoint do not match their digest');

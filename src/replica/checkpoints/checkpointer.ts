@@ -16,11 +16,11 @@ import { assert } from '../../base/assert.ts';
 import { Lane } from '../../base/scheduler.ts';
 import type { StoreError } from '../../base/store.ts';
 import { mebibyte } from '../../base/text/units.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { Entry, Index, LogBase } from '../../raft/types.ts';
-import { freeBytesOf } from '../../serving/reads/read-holds.ts';
-import type { Machine } from '../../state/machine.ts';
 import { isOutOfSpace } from '../../storage/disk/disk.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
+import { freeBytesOf } from '../health/short-disk.ts';
 import type { PartDeps } from '../part-deps.ts';
 import { Checkpoint } from './checkpoint.ts';
 import type { GuardedStore } from './guarded-store.ts';
@@ -73,8 +73,8 @@ const heapShare = 4;
 /** How often a write is repeated on a full disk, milliseconds. */
 const retryMillis = 2000;
 
-/** The most calls of `Machine.sweep`, which deletes rows that no reader needs, in one turn of the
- * event loop. */
+/** The most calls of `StateMachine.sweep`, which deletes rows that no reader needs, in one turn
+ * of the event loop. */
 const sweepsPerTurn = 8;
 
 /**
@@ -90,7 +90,7 @@ const sweptShare = 1 / 8;
 
 export interface CheckpointerDeps extends PartDeps<'clock' | 'log' | 'core' | 'diskSpace'> {
   readonly clusterId: string;
-  readonly machine: Machine;
+  readonly machine: StateMachine;
   readonly store: GuardedStore;
   readonly wal: Pick<LogStore, 'reportShortage'>;
   /** The size of the store's reserve (store-reserve.ts), bytes. The changed rows may always take

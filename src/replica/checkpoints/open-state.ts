@@ -10,9 +10,8 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import { type Store, StoreDamageError } from '../../base/store.ts';
-import { Machine, MachineParts } from '../../state/machine.ts';
-import { Rows } from '../../state/rows/rows.ts';
-import { StateRowError } from '../../state/snapshots/state-rows.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
+import type { MachineFactory, StateMachine } from '../../machine/state-machine.ts';
 import type { DiskError, Done } from '../../storage/disk/disk.ts';
 import {
   misfit,
@@ -33,13 +32,14 @@ export interface StoreDirectory {
 }
 
 /** A state machine, and the store on disk that has its rows. */
-export interface OpenedState {
+export interface OpenedState<Machine extends StateMachine = StateMachine> {
   readonly machine: Machine;
   readonly store: GuardedStore;
 }
 
 /** The input of `openState`. */
-export interface StateSources extends Omit<RestoreInput, 'store'> {
+export interface StateSources<Machine extends StateMachine>
+  extends Omit<RestoreInput<Machine>, 'store'> {
   readonly directory: StoreDirectory;
   /** Handles a full disk while the snapshot is loaded. @default the load fails */
   readonly rewrite?: Rewrite | undefined;
@@ -49,11 +49,17 @@ export interface StateSources extends Omit<RestoreInput, 'store'> {
 export const truncatedLogAdvice =
   'let this server repair itself from the other members, or restore a backup if there are none';
 
-type StateDone = (error: DiskError | null, state: OpenedState | null) => void;
+type StateDone<Machine extends StateMachine> = (
+  error: DiskError | null,
+  state: OpenedState<Machine> | null,
+) => void;
 
 /** Opens the state. Errors: DAMAGED, NEWER_FORMAT, or the disk's own. */
-export function openState(sources: StateSources, done: StateDone): void {
-  const opened: StateDone = (error, state) => {
+export function openState<Machine extends StateMachine>(
+  sources: StateSources<Machine>,
+  done: StateDone<Machine>,
+): void {
+  const opened: StateDone<Machine> = (error, state) => {
     if (state === null) return done(error, null);
     const { snapshots } = sources;
     snapshots.clear(() => {
@@ -65,7 +71,7 @@ export function openState(sources: StateSources, done: StateDone): void {
     if (raw === null) return done(error, null);
     const store = new GuardedStore(raw);
     const found = machineIn(store, sources);
-    if (found instanceof Machine) {
+    if (isMachine(found)) {
       sources.log.debug({ index: found.appliedIndex }, 'checkpoint restored');
       return opened(null, { machine: found, store });
     }
@@ -79,7 +85,10 @@ export function openState(sources: StateSources, done: StateDone): void {
 
 /** Restores the state machine from a store's checkpoint, or returns why the store cannot be used.
  * The error LOG_TRUNCATED means that the log is damaged, and not the store. */
-export function machineIn(store: Store, sources: SnapshotContext): Machine | DiskError {
+export function machineIn<Machine extends StateMachine>(
+  store: Store,
+  sources: SnapshotContext & { readonly machines: MachineFactory<Machine> },
+): Machine | DiskError {
   try {
     const header = checkpointHeader(store);
     if (header === null) return { code: 'ENOENT', message: 'it has no checkpoint' };
@@ -95,7 +104,9 @@ export function machineIn(store: Store, sources: SnapshotContext): Machine | Dis
       return { code: 'LOG_TRUNCATED', message: `the log has lost the committed ${lost}` };
     }
     const message = misfit(header, sources);
-    return message === null ? restoreCheckpoint(header, store) : { code: 'NOT_ADMITTED', message };
+    return message === null
+      ? restoreCheckpoint(sources.machines, header, store)
+      : { code: 'NOT_ADMITTED', message };
   } catch (error) {
     const kinds = [StoreDamageError, WireError, StateRowError];
     if (!kinds.some((kind) => error instanceof kind)) throw error;
@@ -103,7 +114,15 @@ export function machineIn(store: Store, sources: SnapshotContext): Machine | Dis
   }
 }
 
-function rebuild(sources: StateSources, cause: DiskError, done: StateDone): void {
+function isMachine(found: StateMachine | DiskError): found is StateMachine {
+  return 'appliedIndex' in found;
+}
+
+function rebuild<Machine extends StateMachine>(
+  sources: StateSources<Machine>,
+  cause: DiskError,
+  done: StateDone<Machine>,
+): void {
   const { recovered, snapshots, directory, log } = sources;
   const reason = cause.message;
   // Only damage deserves a warning. The other causes are ordinary: a first start, or the
@@ -113,8 +132,7 @@ function rebuild(sources: StateSources, cause: DiskError, done: StateDone): void
     const entries = recovered.lastIndex - recovered.base.index;
     if (entries > 0) log.info({ reason, entries }, 'building the store from the log');
     return withNewStore(directory, done, (store) => {
-      const { base } = recovered;
-      done(null, { machine: new Machine(base, MachineParts.of(base, new Rows(store))), store });
+      done(null, { machine: sources.machines.create(recovered.base, store), store });
     });
   }
   snapshots.has(recovered.base.index, (exists) => {
@@ -127,7 +145,11 @@ function rebuild(sources: StateSources, cause: DiskError, done: StateDone): void
   });
 }
 
-function load(sources: StateSources, store: GuardedStore, done: StateDone): void {
+function load<Machine extends StateMachine>(
+  sources: StateSources<Machine>,
+  store: GuardedStore,
+  done: StateDone<Machine>,
+): void {
   const fail = (error: DiskError | null): void => store.close(() => done(error, null));
   store.rewrite = sources.rewrite;
   restoreMachine({ ...sources, store }, (error, machine) => {
@@ -150,9 +172,9 @@ function load(sources: StateSources, store: GuardedStore, done: StateDone): void
   });
 }
 
-function withNewStore(
+function withNewStore<Machine extends StateMachine>(
   directory: StoreDirectory,
-  done: StateDone,
+  done: StateDone<Machine>,
   use: (store: GuardedStore) => void,
 ): void {
   directory.remove((error) => {

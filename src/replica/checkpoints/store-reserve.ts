@@ -10,9 +10,9 @@
 
 import type { StoreError, StoreRoom } from '../../base/store.ts';
 import { mebibyte } from '../../base/text/units.ts';
-import { freeBytesOf } from '../../serving/reads/read-holds.ts';
 import { isOutOfSpace } from '../../storage/disk/disk.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
+import { freeBytesOf } from '../health/short-disk.ts';
 import type { PartDeps } from '../part-deps.ts';
 import type { Checkpointer } from './checkpointer.ts';
 

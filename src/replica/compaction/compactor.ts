@@ -1,7 +1,7 @@
 /**
  * Decides when the log drops its beginning, and how much of it. The store's checkpoint covers all
  * that is dropped. Every server keeps some entries before the checkpoint, because the server may
- * lead soon. Segments with stream records that are still needed become the archive. The archive is
+ * lead soon. Segments with records that the machine needs become the archive. The archive is
  * checked again regularly, because records are trimmed.
  *
  * A leader keeps more for followers that are behind. Only a snapshot can replace dropped entries,
@@ -15,11 +15,11 @@
 
 import { assert } from '../../base/assert.ts';
 import { Lane } from '../../base/scheduler.ts';
+import type { RecordSearch } from '../../machine/retention.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { Index, LogBase } from '../../raft/types.ts';
-import { freeBytesOf, isDiskShort } from '../../serving/reads/read-holds.ts';
-import type { Machine } from '../../state/machine.ts';
-import type { RetainedRanges } from '../../state/streams/retained-ranges.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
+import { freeBytesOf, isDiskShort } from '../health/short-disk.ts';
 import type { PartDeps } from '../part-deps.ts';
 
 /** Entries are kept for followers that were heard within this time, milliseconds. A host that
@@ -37,12 +37,12 @@ const sweepMillis = 60_000;
  * interval is short because writers wait for the space that a trim frees. */
 const fullSweepMillis = 2000;
 
-/** How many streams are checked in one turn of the event loop: some hundred microseconds. */
-const streamsAtOnce = 500;
+/** The steps of a search for records in one turn of the event loop: some hundred microseconds. */
+const stepsAtOnce = 500;
 
 export interface CompactorDeps
   extends PartDeps<'clock' | 'log' | 'core' | 'hasSpace' | 'isHeld' | 'diskSpace'> {
-  readonly machine: Pick<Machine, 'appliedIndex' | 'countRecords'>;
+  readonly machine: Pick<StateMachine, 'appliedIndex' | 'countRecords'>;
   readonly store: Pick<LogStore, 'rangesUpTo' | 'bytesAfter' | 'compact'>;
   /** The size of the state, bytes. */
   readonly stateBytes: () => number;
@@ -78,7 +78,7 @@ export interface CompactorOptions {
 /** A compaction in progress. */
 interface Work {
   readonly base: LogBase;
-  readonly retainedRanges: RetainedRanges;
+  readonly retainedRanges: RecordSearch;
   /** The applied index at which the count of retained records ended; 0 while counting, and Infinity
    * once the log was told to compact. */
   countedIndex: Index;
@@ -156,8 +156,7 @@ export class Compactor {
       this.#hasNewBase = true;
       return;
     }
-    if (work.retainedRanges.look(streamsAtOnce))
-      work.countedIndex = this.#deps.machine.appliedIndex;
+    if (work.retainedRanges.look(stepsAtOnce)) work.countedIndex = this.#deps.machine.appliedIndex;
     else this.#lane.later(() => this.#count(work));
   }
 

@@ -1,5 +1,5 @@
 /**
- * Copies the retained stream records out of sparse archived log segments, so that trimmed records
+ * Copies the retained records out of sparse archived log segments, so that trimmed records
  * free their disk space (docs/adr/0012). A round measures the files, copies the entries with
  * records of a few files (cleaning-plan.ts) into a new file, and replaces the old files by the new
  * one. Rounds begin after compactions of the log, and follow each other until nothing is left to
@@ -13,10 +13,9 @@
 import type { Timer } from '../../base/clock.ts';
 import { Lane } from '../../base/scheduler.ts';
 import { ViewEndedError } from '../../base/store.ts';
+import type { NeededEntries } from '../../machine/retention.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { Index } from '../../raft/types.ts';
-import { shortDisk } from '../../serving/reads/read-holds.ts';
-import type { Machine } from '../../state/machine.ts';
-import type { RetainedRecords } from '../../state/streams/retained-records.ts';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
 import type {
   ArchiveCopy,
@@ -24,6 +23,7 @@ import type {
   ArchiveSurvey,
   LogStore,
 } from '../../storage/log/log-store.ts';
+import { shortDisk } from '../health/short-disk.ts';
 import type { PartDeps } from '../part-deps.ts';
 import {
   type ReadFailure,
@@ -55,7 +55,7 @@ const retryMillis = 10 * 60 * 1000;
 export interface SegmentCleanerDeps
   extends RetainedEntryDeps,
     PartDeps<'log' | 'hasSpace' | 'isHeld'> {
-  readonly machine: Pick<Machine, 'retainedRecords'>;
+  readonly machine: Pick<StateMachine, 'retainedRecords'>;
   readonly core: { status(): { readonly persisted: Index } };
   readonly store: Pick<LogStore, 'readRecords' | 'archive'>;
   /** Called when a log entry that holds records turns out to be damaged. */
@@ -63,13 +63,13 @@ export interface SegmentCleanerDeps
 }
 
 interface Source extends ArchiveFile, MeasuredFile {
-  /** The estimated bytes of the file's retained records, from `RetainedRecords.measure`. */
+  /** The estimated bytes of the file's retained records, from `NeededEntries.measure`. */
   readonly measuredBytes: number;
 }
 
 /** A copy in progress. */
 interface Job {
-  readonly retained: RetainedRecords;
+  readonly retained: NeededEntries;
   readonly segmentBytes: number;
   readonly isDiskFull: boolean;
   readonly copy: ArchiveCopy;
@@ -87,7 +87,7 @@ export class SegmentCleaner {
   /**
    * A frozen view of the records that the current round of cleaning must keep; null between rounds.
    */
-  #retained: RetainedRecords | null = null;
+  #retained: NeededEntries | null = null;
   /** The reader of the copy in progress, while it waits for the disk; otherwise null. */
   #reading: RetainedEntryReader | null = null;
   /** True during a round of cleaning, and during the rest after the round. */
@@ -167,7 +167,7 @@ export class SegmentCleaner {
     return planCleaning(sources, { segmentBytes, bytesMax, isDiskFull });
   }
 
-  #begin(retained: RetainedRecords, survey: ArchiveSurvey, sources: readonly Source[]): void {
+  #begin(retained: NeededEntries, survey: ArchiveSurvey, sources: readonly Source[]): void {
     const { segmentBytes } = survey;
     const copy = this.#deps.store.archive.beginCopy();
     const reader = this.#readerOf(retained, sources, (sources[0] as Source).first);
@@ -182,7 +182,7 @@ export class SegmentCleaner {
   }
 
   #readerOf(
-    retained: RetainedRecords,
+    retained: NeededEntries,
     sources: readonly Source[],
     first: Index,
   ): RetainedEntryReader {

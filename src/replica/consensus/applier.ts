@@ -12,12 +12,11 @@ import { assert } from '../../base/assert.ts';
 import type { Meters } from '../../base/metrics/meters.ts';
 import { Lane } from '../../base/scheduler.ts';
 import { StoreDamageError } from '../../base/store.ts';
+import type { CoreCommand } from '../../machine/core-commands.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
+import type { AnyReply, StateMachine } from '../../machine/state-machine.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { Entry, Index } from '../../raft/types.ts';
-import { decodeCommand } from '../../state/commands/command-codec.ts';
-import type { Reply } from '../../state/commands/commands.ts';
-import type { Machine } from '../../state/machine.ts';
-import { StateRowError } from '../../state/snapshots/state-rows.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
 import type { PartDeps } from '../part-deps.ts';
 
@@ -30,7 +29,7 @@ const readBytesMax = 1024 * 1024;
 /** Receives each applied entry. */
 export interface AppliedListener {
   /** Called for each applied entry. `reply` is null for entries that are not commands. */
-  applied(entry: Entry, reply: Reply | null): void;
+  applied(entry: Entry, reply: AnyReply | null): void;
   /**
    * Called at the end of each time slice of applying, when all entries up to `index` are applied.
    */
@@ -39,7 +38,7 @@ export interface AppliedListener {
 }
 
 export interface ApplierDeps extends PartDeps<'clock'> {
-  readonly machine: Machine;
+  readonly machine: StateMachine;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
   readonly store: Pick<LogStore, 'read'>;
   /** The newest version of the state machine that this program supports. */
@@ -156,7 +155,7 @@ export class Applier {
     this.#deps.listener.applied(entry, reply);
   }
 
-  #apply(entry: Entry): Reply | null | 'not applied' {
+  #apply(entry: Entry): AnyReply | null | 'not applied' {
     const { machine, listener } = this.#deps;
     assert(entry.index === machine.appliedIndex + 1, 'entries are applied one after the other');
     const meta = { index: entry.index, term: entry.term, timeMillis: entry.timeMillis };
@@ -171,8 +170,8 @@ export class Applier {
     }
     try {
       if (this.#steps?.next().done === false) return 'not applied';
-      const command = decodeCommand(entry.data);
-      if (command.op === 'raiseVersion') this.#checkVersion(command.version);
+      const command = machine.formats.decode(entry.data);
+      if (command.op === 'raiseVersion') this.#checkVersion(command as CoreCommand<'raiseVersion'>);
       this.#steps = this.#steps === null ? machine.prepare(command) : null;
       return this.#steps === null ? machine.apply(meta, command) : 'not applied';
     } catch (error) {
@@ -187,7 +186,7 @@ export class Applier {
 
   /** Throws if the log activates a version of the state machine that is newer than this program,
    * which could not apply the commands that follow. */
-  #checkVersion(version: number): void {
+  #checkVersion({ version }: CoreCommand<'raiseVersion'>): void {
     const { newestVersion } = this.#deps;
     if (version <= newestVersion) return;
     throw new Error(

@@ -12,12 +12,9 @@ import { PackedRows } from '../../base/encoding/packed-rows.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Store } from '../../base/store.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
+import type { MachineFactory, StateMachine } from '../../machine/state-machine.ts';
 import type { Index, Term } from '../../raft/types.ts';
-import type { Machine } from '../../state/machine.ts';
-import { MachineRestoring } from '../../state/restoring.ts';
-import { Rows } from '../../state/rows/rows.ts';
-import { decodeRows } from '../../state/snapshots/state-codec.ts';
-import { StateRowError } from '../../state/snapshots/state-rows.ts';
 import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
 import type { DiskError, Done } from '../../storage/disk/disk.ts';
 import type { RecoveredLog } from '../../storage/log/log-store.ts';
@@ -37,7 +34,8 @@ export interface SnapshotContext {
 }
 
 /** The input of `restoreMachine`. */
-export interface RestoreInput extends SnapshotContext {
+export interface RestoreInput<Machine extends StateMachine> extends SnapshotContext {
+  readonly machines: MachineFactory<Machine>;
   readonly recovered: RecoveredLog;
   readonly snapshots: SnapshotStore;
   /** An empty store, which receives the rows. */
@@ -49,10 +47,13 @@ export interface RestoreInput extends SnapshotContext {
 
 /** Receives the restored state machine, or an error: DAMAGED, NEWER_FORMAT, or an error of the disk
  * or the store. */
-type RestoreDone = (error: DiskError | null, machine: Machine | null) => void;
+type RestoreDone<Machine> = (error: DiskError | null, machine: Machine | null) => void;
 
 /** Restores the snapshot on which the log begins. */
-export function restoreMachine(input: RestoreInput, done: RestoreDone): void {
+export function restoreMachine<Machine extends StateMachine>(
+  input: RestoreInput<Machine>,
+  done: RestoreDone<Machine>,
+): void {
   const { index, term } = input.recovered.base;
   let restored: Machine | null = null;
   let isNewer = false;
@@ -63,7 +64,7 @@ export function restoreMachine(input: RestoreInput, done: RestoreDone): void {
     const keep = (machine: Machine): void => {
       restored = machine;
     };
-    const sink = machineSink(header, keep, input.store);
+    const sink = machineSink(input.machines, header, keep, input.store);
     let bytes = 0;
     const chunk = (piece: Uint8Array): number => {
       bytes += piece.length;
@@ -83,7 +84,8 @@ export function restoreMachine(input: RestoreInput, done: RestoreDone): void {
  * @param restored called after the last chunk
  * @param store an empty store, which receives the rows. @default the rows stay in memory
  * @param leftOut tables whose rows are checked, but not written to `store`. @default none */
-export function machineSink(
+export function machineSink<Machine extends StateMachine>(
+  machines: MachineFactory<Machine>,
   header: SnapshotHeader,
   restored: (machine: Machine) => void,
   store?: Store,
@@ -93,10 +95,10 @@ export function machineSink(
   const keepRun = (run: Uint8Array, table: number): void => {
     if (!leftOut.includes(String.fromCharCode(table))) writer?.add(run);
   };
-  const restoring = new MachineRestoring(header, new Rows(store), writer && keepRun);
+  const restoring = machines.restore(header, store, writer && keepRun);
   return {
     drain: writer?.drain ?? ((done) => done(null)),
-    chunk: (bytes) => asWireError(() => decodeRows(bytes, (row) => restoring.take(row))),
+    chunk: (bytes) => asWireError(() => restoring.takeChunk(bytes)),
     end: () => restored(asWireError(() => restoring.finish())),
   };
 }

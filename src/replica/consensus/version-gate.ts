@@ -1,7 +1,7 @@
 /**
  * Keeps commands newer than the active state machine version out of the log, and servers that are
  * too old out of the cluster. While this server leads, the gate activates a newer version once
- * every member supports it (state/cluster/version-outlook.ts).
+ * every member supports it (machine/version-outlook.ts).
  *
  * Invariant: a command is in the log only after the entry that activated its version. That entry is
  * proposed only if every member of the configuration has reported that it supports the version, or
@@ -10,19 +10,18 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { type StateMachine, tryDecode } from '../../machine/state-machine.ts';
 import {
   type VersionOutlook,
   type VersionWitness,
   versionOutlook,
   whyNotNewer,
 } from '../../machine/version-outlook.ts';
+import type { MachineVersions } from '../../machine/versions.ts';
 import type { Index } from '../../raft/types.ts';
-import type { AuthUpgrade } from '../../serving/users/auth-upgrade.ts';
-import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.ts';
-import type { Machine } from '../../state/machine.ts';
-import type { MachineVersions } from '../../state/versions.ts';
 import type { RecordSource } from '../../transport/messages/member-record.ts';
 import type { PartDeps } from '../part-deps.ts';
+import type { ReplicaService } from '../replica-service.ts';
 
 /** How often the leader checks whether all members support a newer version, milliseconds. */
 const checkMillis = 200;
@@ -35,9 +34,9 @@ const retryAfterMillis = checkMillis;
 const recordsMillis = 5000;
 
 export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
-  readonly machine: Pick<Machine, 'version'>;
+  readonly machine: Pick<StateMachine, 'version' | 'formats'>;
   readonly gossip: RecordSource;
-  readonly authUpgrade: Pick<AuthUpgrade, 'delaysRaise'>;
+  readonly service: Pick<ReplicaService, 'delaysRaise'>;
   /** Whether the set of members is about to change. No version is activated meanwhile, because a
    * new member may be too old for it. */
   readonly isChanging: () => boolean;
@@ -121,8 +120,8 @@ export class VersionGate {
   /** Called when this server becomes the leader, before it proposes any other command. Activates
    * the version that needs no report of another member, so a new cluster begins with it. */
   elected(): void {
-    const { core, machine, authUpgrade } = this.#deps;
-    if (authUpgrade.delaysRaise) return;
+    const { core, machine, service } = this.#deps;
+    if (service.delaysRaise) return;
     const { newest, common } = this.#versions;
     const version = core.status().configuration.members.length === 1 ? newest : common;
     if (machine.version < version && this.#raising === 0) this.#raise(version);
@@ -131,12 +130,12 @@ export class VersionGate {
   /** On the leader, activates a newer state machine version if all members support it. Called once
    * per Raft tick. */
   ticked(): void {
-    const { clock, log, core, machine, authUpgrade, isChanging } = this.#deps;
+    const { clock, log, core, machine, service, isChanging } = this.#deps;
     if (machine.version >= this.#versions.newest || this.#raising > 0) return;
     const now = clock.monotonicMillis();
     if (now < this.#checkAt) return;
     const { role, committedInTerm } = core.status();
-    if (role !== 'leader' || !committedInTerm || isChanging() || authUpgrade.delaysRaise) return;
+    if (role !== 'leader' || !committedInTerm || isChanging() || service.delaysRaise) return;
     this.#checkAt = now + checkMillis;
     const { newest, common } = this.#versions;
     const version = Math.min(this.#outlook().raiseTo ?? common, newest);
@@ -148,14 +147,15 @@ export class VersionGate {
 
   #raise(version: number, raised = () => {}): void {
     this.#raising = version;
-    this.#deps.execute(encodeCommand({ op: 'raiseVersion', version }), (outcome) => {
+    const { machine, execute } = this.#deps;
+    execute(machine.formats.encode({ op: 'raiseVersion', version }), (outcome) => {
       this.#raising = 0;
       if (outcome.ok) raised();
     });
   }
 
   #neededBy(bytes: Uint8Array): number {
-    const command = tryDecodeCommand(bytes);
+    const command = tryDecode(this.#deps.machine.formats, bytes);
     // Unreadable commands are rejected elsewhere, with the reason.
     return command instanceof WireError ? 0 : this.#versions.neededBy(command);
   }

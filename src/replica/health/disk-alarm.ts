@@ -15,16 +15,13 @@
  * terms, votes and a restart, which rewrites the last segment. Source: docs/adr/0016.
  */
 
-import { WireError } from '../../base/encoding/wire-error.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import { isVoter, quorumIndex } from '../../raft/configuration/quorum.ts';
 import type { Message } from '../../raft/messages.ts';
 import { entryBytes } from '../../raft/replication/log.ts';
 import type { CoreStatus } from '../../raft/status.ts';
 import type { Index, MemberId, MemberInfo } from '../../raft/types.ts';
-import { tryDecodeCommand } from '../../state/commands/command-codec.ts';
-import { weightOf } from '../../state/formats.ts';
-import type { Machine } from '../../state/machine.ts';
 import type { LogStore, Shortage } from '../../storage/log/log-store.ts';
 import type { DiskFitness } from '../../wire/status/problems.ts';
 import type { Requests } from '../consensus/requests.ts';
@@ -44,9 +41,9 @@ const stableMillis = 1500;
  * of the smallest segment. */
 const keptShare = 1 / 64;
 
-/** Leases are renewed on a full disk while this share of a segment is left, which is then kept for
- * deletions. Without renewals, a client of ZooKeeper would lose its connection while it deletes. */
-const renewalShare = 1 / 4;
+/** Commands that only keep clients connected are accepted on a full disk while this share of a
+ * segment is left, which is then kept for deletions. */
+const sustainingShare = 1 / 4;
 
 /** After an append that did not fit, a follower with a full disk also drops empty appends for this
  * time, milliseconds. Each reply would make the leader send the same commands again. */
@@ -71,7 +68,7 @@ export interface DiskNews {
 export interface DiskAlarmDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly self: MemberId;
   readonly requests: Pick<Requests, 'rejectCommands'>;
-  readonly machine: Pick<Machine, 'stream'>;
+  readonly machine: Pick<StateMachine, 'reliefOf'>;
   /** Whether the entries that this member lacks would give it room (full-members.ts). */
   readonly expectsRoom: () => boolean;
   readonly store: Pick<LogStore, 'segmentLeft'>;
@@ -269,17 +266,11 @@ export class DiskAlarm {
   /** Whether a command frees space, or keeps a client connected that may free some. */
   #helpsToFree(encoded: Uint8Array): boolean {
     const { machine, store } = this.#deps;
-    const command = tryDecodeCommand(encoded);
-    if (command instanceof WireError) return false;
-    // The leader proposes a time checkpoint now only to delete what is overdue (lease-manager.ts).
-    if (command.op === 'expireLeases') return true;
-    if (command.op === 'renewLeases') {
-      const hasRoom = store.segmentLeft({ entries: 0, bytes: 0 }) > renewalShare;
-      // A leader with space does not know what the full followers have left.
-      return this.#shortage !== null && hasRoom;
-    }
-    const write = command.op === 'writeOnce' ? { ...command.write, tag: null } : command;
-    return weightOf(write, (name) => machine.stream(name) !== null) === 'frees';
+    const relief = machine.reliefOf(encoded);
+    if (relief !== 'sustains') return relief === 'frees';
+    const hasRoom = store.segmentLeft({ entries: 0, bytes: 0 }) > sustainingShare;
+    // A leader with space does not know what the full followers have left.
+    return this.#shortage !== null && hasRoom;
   }
 
   /** Why this leader rejects commands now; null when it accepts them. */

@@ -10,9 +10,9 @@
  */
 
 import type { StoreRoom } from '../../base/store.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { Index, MemberId } from '../../raft/types.ts';
-import type { Machine } from '../../state/machine.ts';
 import type { LogStore } from '../../storage/log/log-store.ts';
 import type { MemberRecord } from '../../transport/messages/member-record.ts';
 import { deletionStepBytes } from '../checkpoints/store-reserve.ts';
@@ -46,7 +46,7 @@ type Report = SpaceReport & Pick<MemberRecord, 'memberId' | 'disk'>;
 export interface FullMembersDeps extends PartDeps<'clock' | 'diskSpace'> {
   readonly core: Pick<RaftCore, 'leader'>;
   readonly self: MemberId;
-  readonly machine: Pick<Machine, 'appliedIndex' | 'weight' | 'keyChanges' | 'streams'>;
+  readonly machine: Pick<StateMachine, 'appliedIndex' | 'weight' | 'recordBytes'>;
   readonly room: StoreRoom;
   readonly wal: Pick<LogStore, 'freeableBytes'>;
   readonly alarm: Pick<DiskAlarm, 'isFull' | 'isMajorityFull'>;
@@ -81,9 +81,8 @@ export class FullMembers {
     return this.#full.length > 0;
   }
 
-  /** Whether a full disk would get room if the history of keys were compacted. Deleted keys take
-   * space until then, and clients of ZooKeeper cannot compact. */
-  get isHistoryInTheWay(): boolean {
+  /** Whether a full disk would get room if the state were smaller by `bytes`. */
+  wouldGetRoom(bytes: number): boolean {
     const { alarm, machine } = this.#deps;
     if (alarm.isFull) return true;
     const { total } = machine.weight;
@@ -92,7 +91,7 @@ export class FullMembers {
       const fitBytes = isStranded
         ? (total * freeableBytes) / this.joinBytes
         : smallerShare * stateBytes;
-      return total >= fitBytes && total - machine.keyChanges.historyBytes < fitBytes;
+      return total >= fitBytes && total - bytes < fitBytes;
     });
   }
 
@@ -100,7 +99,7 @@ export class FullMembers {
   get joinBytes(): number {
     const { machine, room } = this.#deps;
     const { total } = machine.weight;
-    const recordBytes = machine.streams.weight.total;
+    const { recordBytes } = machine;
     const storeBytes = Math.min(room.usedBytes, storeFactorMax * total);
     const rowsBytes = rowsFactor * Math.max(storeBytes, total - recordBytes);
     return recordsFactor * recordBytes + rowsBytes + Math.min(storeBytes, deletionStepBytes);

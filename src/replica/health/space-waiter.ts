@@ -7,6 +7,7 @@
  */
 
 import type { Timer } from '../../base/clock.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import type { PartDeps } from '../part-deps.ts';
@@ -34,7 +35,7 @@ export class SpaceWaiter {
   }
 
   /** Wraps a data directory so that its operations wait. */
-  around(directory: DataDirectory): DataDirectory {
+  around<Machine extends StateMachine>(directory: DataDirectory<Machine>): DataDirectory<Machine> {
     return {
       openIncoming: (...parameters) => directory.openIncoming(...parameters),
       saveAddresses: (addressBook) => directory.saveAddresses(addressBook),

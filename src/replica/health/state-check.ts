@@ -13,13 +13,8 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { Lane } from '../../base/scheduler.ts';
 import { ViewEndedError } from '../../base/store.ts';
 import { StateDigest } from '../../machine/state-digest.ts';
+import type { HashedState, StateMachine } from '../../machine/state-machine.ts';
 import type { Index } from '../../raft/types.ts';
-import { encodeCommand } from '../../state/commands/command-codec.ts';
-import type { FrozenKeys } from '../../state/keys/frozen-keys.ts';
-import type { Machine } from '../../state/machine.ts';
-import { canonicalRows } from '../../state/snapshots/canonical-rows.ts';
-import { StateChunks } from '../../state/snapshots/state-codec.ts';
-import type { FrozenState } from '../../state/snapshots/state-rows.ts';
 import { logBaseToJson } from '../../storage/codecs/configuration-codec.ts';
 import type { RecordSource, StateHash } from '../../transport/messages/member-record.ts';
 import type { PartDeps } from '../part-deps.ts';
@@ -48,7 +43,7 @@ export function strangeState(index: Index, majority: readonly string[]): string 
 
 export interface StateCheckDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly selfPeerId: string;
-  readonly machine: Pick<Machine, 'freeze' | 'freezeKeys'>;
+  readonly machine: Pick<StateMachine, 'formats' | 'freezeForHash'>;
   readonly gossip: RecordSource & { stateHash(own: StateHash): void };
   /** Called when a majority has another state than this server at entry `index`. */
   readonly differs: (index: Index, majority: readonly string[]) => void;
@@ -132,13 +127,13 @@ export class StateCheck {
   }
 
   #propose(now: number): void {
-    const { core, execute } = this.#deps;
+    const { core, machine, execute } = this.#deps;
     if (this.#everyMillis === 0 || this.#isProposed) return;
     if (now - this.#lastAt < Math.max(this.#everyMillis, this.#restMillis)) return;
     const { role, committedInTerm, configuration } = core.status();
     if (role !== 'leader' || !committedInTerm || configuration.members.length < 2) return;
     this.#isProposed = true;
-    execute(encodeCommand({ op: 'checkState' }), () => {
+    execute(machine.formats.encode({ op: 'checkState' }), () => {
       this.#isProposed = false;
     });
   }
@@ -209,41 +204,35 @@ export class StateHashing {
   /** The remaining steps of hashing. Each step yields how many bytes it has hashed. */
   readonly #steps: Iterator<number>;
   readonly #digest = new StateDigest();
-  readonly #keys: FrozenKeys;
+  readonly #state: HashedState;
   readonly #done: (hash: string | null) => void;
-  readonly #release: () => void;
   #timer: Timer | null = null;
 
   /** @param done receives the hash, 32 hexadecimal digits, in a later turn of the event loop. It
    * receives null if the server dropped the frozen state early, as when disk space is short. */
   constructor(
-    machine: StateCheckDeps['machine'],
+    machine: Pick<StateMachine, 'freezeForHash'>,
     clock: Clock,
     done: (hash: string | null) => void,
   ) {
-    const frozen = machine.freeze('replicated');
-    const keys = machine.freezeKeys();
-    const { base, timeMillis, version } = frozen;
+    const state = machine.freezeForHash();
+    const { base, timeMillis, version } = state;
     this.index = base.index;
     this.#clock = clock;
     this.#lane = new Lane(clock, 'background');
-    this.#steps = this.#hash(frozen, keys);
-    this.#keys = keys;
+    this.#state = state;
     this.#done = done;
-    this.#release = () => {
-      frozen.done();
-      keys.done();
-    };
     this.#digest.text(logBaseToJson(base));
     this.#digest.number(timeMillis);
     this.#digest.number(version);
+    this.#steps = state.addTo(this.#digest);
     this.#later();
   }
 
   /** Stops hashing; `done` is not called. */
   stop(): void {
     this.#timer?.cancel();
-    this.#release();
+    this.#state.done();
   }
 
   #later(): void {
@@ -257,20 +246,8 @@ export class StateHashing {
     });
   }
 
-  *#hash(frozen: FrozenState, keys: FrozenKeys): Generator<number> {
-    const chunks = new StateChunks(canonicalRows(frozen.rows));
-    for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
-      this.#digest.bytes(chunk);
-      yield chunk.length;
-    }
-    // The view of the store is released now, because the store's file grows while a view is open,
-    // and hashing the keys needs no view.
-    frozen.done();
-    yield* keys.addTo(this.#digest);
-  }
-
   #work(): void {
-    if (this.#keys.isLost) return this.#finish(null);
+    if (this.#state.isLost()) return this.#finish(null);
     this.#lane.begin();
     for (let bytes = 0, checkAt = clockCheckBytes; bytes < workBytesMax;) {
       const step = this.#steps.next();
@@ -284,7 +261,7 @@ export class StateHashing {
   }
 
   #finish(hash: string | null): void {
-    this.#release();
+    this.#state.done();
     this.#done(hash);
   }
 }

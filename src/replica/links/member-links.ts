@@ -6,16 +6,14 @@
  * server of this cluster.
  */
 
+import type { Format } from '../../base/encoding/format.ts';
 import { trimBuffer } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { AnyReply, Executed } from '../../machine/state-machine.ts';
 import type { Message } from '../../raft/messages.ts';
 import { type MemberId, type Membership, noMember } from '../../raft/types.ts';
-import type { CommandOutcome } from '../../serving/api.ts';
-import {
-  decodeForward,
-  encodeForward,
-  type ForwardMessage,
-} from '../../transport/messages/forward-codec.ts';
+import { type ForwardMessage, forwardCodec } from '../../transport/messages/forward-codec.ts';
+import type { FrameCodec } from '../../transport/messages/frame-codec.ts';
 import { decodeMessage, encodeMessage } from '../../transport/messages/message-codec.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
 import { errorForRemote } from '../../wire/status/remote-view.ts';
@@ -35,20 +33,24 @@ const replyNotSent: ErrorInfo = {
   message: 'too many replies wait at the leader: the write may or may not be applied',
 };
 
-export interface MemberLinksDeps extends PartDeps<'core' | 'log'> {
+export interface MemberLinksDeps<Reply = AnyReply> extends PartDeps<'core' | 'log'> {
+  /** The format of the state machine's replies. */
+  readonly reply: Format<Reply>;
   readonly peers: Peers;
   readonly queue: ForwardedQueue;
   readonly transport: Pick<Transport, 'self' | 'send'>;
 }
 
 /** The links of one member. */
-export class MemberLinks implements ForwardPort {
+export class MemberLinks<Reply = AnyReply> implements ForwardPort {
   readonly #self: Membership;
-  readonly #deps: MemberLinksDeps;
+  readonly #deps: MemberLinksDeps<Reply>;
+  readonly #codec: FrameCodec<ForwardMessage<Reply>>;
 
-  constructor(self: Membership, deps: MemberLinksDeps) {
+  constructor(self: Membership, deps: MemberLinksDeps<Reply>) {
     this.#self = self;
     this.#deps = deps;
+    this.#codec = forwardCodec(deps.reply);
   }
 
   /** Sends a message of Raft; false when there is no link to its receiver now.
@@ -72,17 +74,17 @@ export class MemberLinks implements ForwardPort {
     return allowed ? message : null;
   }
 
-  forward(to: MemberId, message: ForwardMessage): boolean {
+  forward(to: MemberId, message: ForwardMessage<Reply>): boolean {
     const peer = this.#deps.peers.peerOf(to);
     if (peer === undefined) return false;
-    return this.#deps.transport.send(peer, 'forward', [encodeForward(message)]);
+    return this.#deps.transport.send(peer, 'forward', [this.#codec.payloadOf(message)]);
   }
 
   /** Handles a command that a follower forwarded to this server, or the answer to one that this
    * server forwarded. @throws WireError */
-  forwarded(peer: PeerId, frame: Uint8Array, requests: Requests): void {
+  forwarded(peer: PeerId, frame: Uint8Array, requests: Requests<Reply>): void {
     const { transport, peers } = this.#deps;
-    const message = decodeForward(frame);
+    const message = this.#codec.decode(frame);
     const peerHandshake = peers.peerHandshake(peer);
     if (message.type !== 'execute') {
       return requests.answered(peerHandshake?.memberId ?? noMember, message, frame.length);
@@ -91,12 +93,12 @@ export class MemberLinks implements ForwardPort {
     if (peerHandshake?.clusterId !== this.#self.clusterId) return;
     const { ref } = message;
     const reported = peers.isOnThisHost(peer) ? (same: ErrorInfo) => same : errorForRemote;
-    const answer = (outcome: CommandOutcome): void => {
+    const answer = (outcome: Executed<Reply>): void => {
       const reply = outcome.ok
-        ? encodeForward({ type: 'executed', ref, ...outcome.entry, reply: outcome.value })
-        : encodeForward({ type: 'notExecuted', ref, error: reported(outcome.error) });
+        ? this.#codec.payloadOf({ type: 'executed', ref, ...outcome.entry, reply: outcome.value })
+        : this.#codec.payloadOf({ type: 'notExecuted', ref, error: reported(outcome.error) });
       if (transport.send(peer, 'forward', [reply])) return;
-      const notice = encodeForward({ type: 'notExecuted', ref, error: replyNotSent });
+      const notice = this.#codec.payloadOf({ type: 'notExecuted', ref, error: replyNotSent });
       transport.send(peer, 'forward', [notice]);
     };
     this.#deps.queue.add(message.command, (error) => {

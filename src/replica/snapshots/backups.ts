@@ -9,11 +9,12 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { Outcome } from '../../base/outcome.ts';
 import type { Index } from '../../raft/types.ts';
-import type { BackupAsked, Outcome } from '../../serving/api.ts';
-import { freeBytesOf, isDiskShort } from '../../serving/reads/read-holds.ts';
 import { encodeTransfer } from '../../transport/messages/transfer-codec.ts';
+import type { BackupAsked } from '../../transport/messages/transfer-position.ts';
 import { isLastPart, type TransferPosition } from '../../transport/messages/transfer-position.ts';
+import { freeBytesOf, isDiskShort } from '../health/short-disk.ts';
 import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.ts';
 
 /** Length of a frame, bytes. */

@@ -5,11 +5,10 @@
  * file connects the classes, and checks which peer may send which message.
  */
 
+import type { Outcome } from '../../base/outcome.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { RaftCore } from '../../raft/core.ts';
-import type { Index, LogBase, MemberId, Membership } from '../../raft/types.ts';
-import type { LogRead, Outcome } from '../../serving/api.ts';
-import { freeBytesOf } from '../../serving/reads/read-holds.ts';
-import type { Machine } from '../../state/machine.ts';
+import type { Entry, Index, LogBase, MemberId, Membership } from '../../raft/types.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.ts';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.ts';
@@ -34,6 +33,7 @@ import type { Applier } from '../consensus/applier.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import type { DiskNews } from '../health/disk-alarm.ts';
 import { ScrubReport } from '../health/scrub-report.ts';
+import { freeBytesOf } from '../health/short-disk.ts';
 import type { Peers } from '../links/peers.ts';
 import type { PartDeps } from '../part-deps.ts';
 import { Backups } from './backups.ts';
@@ -45,6 +45,12 @@ import { StoreFileSource } from './store-file-source.ts';
 
 /** The most that `readLog` returns, unless one entry is longer, bytes. */
 const logBytesAtOnce = 1024 * 1024;
+
+/** Consecutive committed entries, and the last entry that the server has applied. */
+interface CommittedEntries {
+  readonly entries: readonly Entry[];
+  readonly appliedIndex: Index;
+}
 
 /** When checkpoints are written, how snapshots are sent, and how much of the log is kept. */
 export interface MemberSnapshotsOptions {
@@ -74,7 +80,7 @@ export interface MemberSnapshotsDeps
     PartDeps<'driver'> {
   readonly peers: Pick<Peers, 'peerOf' | 'member' | 'peerHandshake' | 'maySpeakFor'>;
   readonly identity: Membership;
-  readonly machine: Machine;
+  readonly machine: StateMachine;
   readonly core: RaftCore;
   readonly store: LogStore;
   readonly snapshots: SnapshotStore;
@@ -282,20 +288,20 @@ export class MemberSnapshots {
 
   /** Reads about 1 MiB of committed entries from index `from` on. Fails with TRIMMED if the log
    * begins after `from`. */
-  readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void): void {
+  readLog(from: Index, answer: (outcome: Outcome<CommittedEntries>) => void): void {
     const { core, machine, store } = this.#deps;
     const { baseIndex, persisted } = core.status();
     if (from <= baseIndex) {
       const message = `the log of this server begins at entry ${baseIndex + 1}`;
       return answer({ ok: false, error: { code: 'TRIMMED', message, expected: baseIndex + 1 } });
     }
-    const { appliedIndex, revision } = machine;
+    const { appliedIndex } = machine;
     // Only entries that are applied and durable are returned, because later entries on the disk may
     // still be replaced.
     const last = Math.min(appliedIndex, persisted);
-    if (from > last) return answer({ ok: true, value: { entries: [], appliedIndex, revision } });
+    if (from > last) return answer({ ok: true, value: { entries: [], appliedIndex } });
     store.read(from, last, logBytesAtOnce, (error, entries) => {
-      if (error === null) return answer({ ok: true, value: { entries, appliedIndex, revision } });
+      if (error === null) return answer({ ok: true, value: { entries, appliedIndex } });
       if (error.code === 'DAMAGED') this.damageMet(from, error);
       answer({ ok: false, error: { code: 'DAMAGED', message: error.message } });
     });

@@ -1,7 +1,7 @@
 /**
  * A snapshot that this server sends, to a follower or as a backup.
  *
- * First come the entries that still hold records, which streams read from the log, then the bytes
+ * First come the entries that still hold records which the machine needs, then the bytes
  * of a snapshot file (state-bytes.ts) or the pages of the store's file (page-bytes.ts). Entries
  * without records are skipped, and so are those removed meanwhile, because their records are
  * trimmed.
@@ -14,10 +14,10 @@
 
 import { packedPageEnds, pageBytes } from '../../base/encoding/packed-pages.ts';
 import type { Log } from '../../base/log.ts';
+import type { NeededEntries } from '../../machine/retention.ts';
+import { RowChunks } from '../../machine/row-chunks.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { Index } from '../../raft/types.ts';
-import type { Machine } from '../../state/machine.ts';
-import { StateChunks } from '../../state/snapshots/state-codec.ts';
-import type { RetainedRecords } from '../../state/streams/retained-records.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.ts';
 import type { TransferMessage } from '../../transport/messages/transfer-codec.ts';
@@ -41,17 +41,17 @@ const warnEveryEntries = 1024;
  * rows are read only when their frame is encoded. */
 export function encodeState(
   clusterId: string,
-  machine: Machine,
+  machine: StateMachine,
   snapshots: Pick<SnapshotStore, 'encode'>,
 ): EncodedState {
   const { base, timeMillis, version, rows, done } = machine.freeze();
   const header = { clusterId, base, timeMillis, version };
-  const frames = snapshots.encode(header, new StateChunks(rows));
+  const frames = snapshots.encode(header, new RowChunks(machine.formats.row, rows));
   return { header, estimatedBytes: machine.weight.total, frames, release: done };
 }
 
-/** The log entries with retained stream records that a snapshot transfer has to send. */
-export type WantedRecords = Pick<RetainedRecords, 'entries' | 'release'>;
+/** The log entries with retained records that a snapshot transfer has to send. */
+export type WantedRecords = Pick<NeededEntries, 'entries' | 'reduce' | 'release'>;
 
 /** What an outgoing snapshot reads from: the state machine, the log and the disk. */
 export interface TransferSources extends RetainedEntryDeps, StateBytesDeps {

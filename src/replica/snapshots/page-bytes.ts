@@ -11,10 +11,10 @@
 
 import { packedPageEnds, packedPagesMax, pageBytes } from '../../base/encoding/packed-pages.ts';
 import type { StoreImage } from '../../base/store-image.ts';
-import { freeBytesOf, isDiskShort, shortDisk } from '../../serving/reads/read-holds.ts';
 import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import { pagesWriteBytesMax, type Spool } from '../../storage/snapshots/snapshot-store.ts';
+import { freeBytesOf, isDiskShort, shortDisk } from '../health/short-disk.ts';
 import {
   type BytesRead,
   closedSnapshot,

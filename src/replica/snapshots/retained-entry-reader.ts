@@ -1,20 +1,19 @@
 /**
- * Reads the log entries that hold retained (untrimmed) stream records, and nothing else: for the
- * segment cleaner, for followers and for backups. Transactions and shared entries are reduced to
- * their retained records. Entries that this server does not have are skipped.
+ * Reads the log entries with records that the state machine needs, and nothing else: for the
+ * segment cleaner, for followers and for backups. The machine reduces each entry to these records.
+ * Entries that this server does not have are skipped.
  *
  * Invariants: a read takes bounded time and memory, however far apart the records are. An entry
  * that cannot be read is never skipped without an error.
  */
 
 import { ViewEndedError } from '../../base/store.ts';
+import type { NeededEntries, NeededEntry } from '../../machine/retention.ts';
 import type { Entry, Index } from '../../raft/types.ts';
-import { shortDisk } from '../../serving/reads/read-holds.ts';
-import { onlyRecords } from '../../state/commands/command-codec.ts';
-import type { RetainedEntry, RetainedRecords } from '../../state/streams/retained-records.ts';
 import { entryHeaderBytes } from '../../storage/codecs/entry-codec.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import type { IndexRange, LogStore } from '../../storage/log/log-store.ts';
+import { shortDisk } from '../health/short-disk.ts';
 import type { PartDeps } from '../part-deps.ts';
 
 /** Entries that are looked up in one turn of the event loop: about a millisecond. */
@@ -54,9 +53,10 @@ interface Slice {
  * read may be in progress. */
 export class RetainedEntryReader {
   readonly #deps: RetainedEntryDeps;
-  readonly #source: Iterator<RetainedEntry | null, void>;
+  readonly #retained: Pick<NeededEntries, 'reduce'>;
+  readonly #source: Iterator<NeededEntry | null, void>;
   /** Entries that are known to hold retained records, but are not read from the log yet. */
-  readonly #pending: RetainedEntry[] = [];
+  readonly #pending: NeededEntry[] = [];
   #isSourceEnded = false;
   #isStopped = false;
   /** True if the view of the store was ended to free disk space. Reads must fail from then on,
@@ -64,10 +64,11 @@ export class RetainedEntryReader {
   #isCutOff = false;
 
   constructor(
-    retained: Pick<RetainedRecords, 'entries'>,
+    retained: Pick<NeededEntries, 'entries' | 'reduce'>,
     range: IndexRange,
     deps: RetainedEntryDeps,
   ) {
+    this.#retained = retained;
     this.#source = retained.entries(range);
     this.#deps = deps;
   }
@@ -134,8 +135,7 @@ export class RetainedEntryReader {
       // buffer that it was read into stays in memory.
       slice.bytesLeft -= entryHeaderBytes + entry.data.length;
       if (slice.bytesLeft < 0 && slice.entries.length > 0) return at;
-      const { streams } = this.#pending[at] as RetainedEntry;
-      const data = streams === null ? entry.data : onlyRecords(entry.data, streams);
+      const data = this.#retained.reduce(this.#pending[at] as NeededEntry, entry.data);
       slice.entries.push(data === entry.data ? entry : { ...entry, data, encoded: null });
     }
     return found.length;

@@ -12,11 +12,11 @@
  * after that snapshot. Otherwise the follower would need another snapshot at once.
  */
 
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.ts';
 import type { CoreStatus, RaftCore } from '../../raft/core.ts';
 import type { Index, MemberId } from '../../raft/types.ts';
 import type { MemberRecord } from '../../transport/messages/member-record.ts';
 import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-codec.ts';
+import type { SnapshotOnItsWay } from '../../wire/status/status.ts';
 import type { PartDeps } from '../part-deps.ts';
 
 /** How often the leader repeats its messages to followers that need a snapshot, milliseconds. */

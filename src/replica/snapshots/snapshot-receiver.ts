@@ -11,7 +11,6 @@
 import { unpackPages } from '../../base/encoding/packed-pages.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
 import { ProgressLog } from '../../base/progress-log.ts';
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.ts';
 import type { Index, MemberId } from '../../raft/types.ts';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.ts';
 import {
@@ -31,6 +30,7 @@ import {
   type TransferPart,
   type TransferPosition,
 } from '../../transport/messages/transfer-position.ts';
+import type { SnapshotOnItsWay } from '../../wire/status/status.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import type { PartDeps } from '../part-deps.ts';
 import { SenderChoice } from './sender-choice.ts';

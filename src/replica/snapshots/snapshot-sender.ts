@@ -12,11 +12,11 @@ import type { Clock } from '../../base/clock.ts';
 import { ProgressLog } from '../../base/progress-log.ts';
 import { Lane, turnMillis } from '../../base/scheduler.ts';
 import type { TokenBucket } from '../../base/token-bucket.ts';
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.ts';
 import type { Index } from '../../raft/types.ts';
 import type { SnapshotOffer } from '../../storage/snapshots/snapshot-store.ts';
 import { encodeTransfer, type MessageOf } from '../../transport/messages/transfer-codec.ts';
 import { isLastPart, type TransferPosition } from '../../transport/messages/transfer-position.ts';
+import type { SnapshotOnItsWay } from '../../wire/status/status.ts';
 import type { PartDeps } from '../part-deps.ts';
 import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.ts';
 

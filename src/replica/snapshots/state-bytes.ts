@@ -12,10 +12,10 @@
 
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import { StoreDamageError, ViewEndedError } from '../../base/store.ts';
-import { freeBytesOf, isDiskShort, shortDisk } from '../../serving/reads/read-holds.ts';
 import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
 import type { DiskError } from '../../storage/disk/disk.ts';
 import type { SnapshotStore, Spool } from '../../storage/snapshots/snapshot-store.ts';
+import { freeBytesOf, isDiskShort, shortDisk } from '../health/short-disk.ts';
 import type { PartDeps } from '../part-deps.ts';
 
 /** How much is encoded in one turn of the event loop, bytes: a few milliseconds. */

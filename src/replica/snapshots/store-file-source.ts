@@ -10,8 +10,8 @@
 
 import type { StoreImage } from '../../base/store-image.ts';
 import { mebibyte } from '../../base/text/units.ts';
+import type { StateMachine } from '../../machine/state-machine.ts';
 import type { Index, MemberId } from '../../raft/types.ts';
-import type { Machine } from '../../state/machine.ts';
 import type { FileWish } from '../../transport/messages/transfer-codec.ts';
 import { checkpointHeader } from '../checkpoints/checkpoint.ts';
 import type { GuardedStore } from '../checkpoints/guarded-store.ts';
@@ -30,7 +30,7 @@ const freeBytesMin = 16 * mebibyte;
 
 export interface StoreFileSourceDeps extends PartDeps<'log' | 'hasSpace'> {
   readonly rows: GuardedStore;
-  readonly machine: Pick<Machine, 'appliedIndex' | 'weight' | 'streams'>;
+  readonly machine: Pick<StateMachine, 'appliedIndex' | 'weight' | 'recordBytes'>;
   /** Begins a checkpoint of all that is applied. */
   readonly checkpoint: () => void;
 }
@@ -74,7 +74,7 @@ export class StoreFileSource {
     const image = rows.image();
     if (image === null) return 'rows';
     const { usedBytes } = rows.room;
-    const recordBytes = machine.streams.weight.total;
+    const { recordBytes } = machine;
     const fits = roomFactor * (image.bytes + recordBytes) + roomBytesMin <= wish.freeBytes;
     if (fits && image.bytes <= lengthFactorMax * usedBytes + freeBytesMin) {
       return { header, format, image, packedBytes: Math.min(usedBytes, machine.weight.total) };

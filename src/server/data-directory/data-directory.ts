@@ -26,6 +26,8 @@ import { isVoter } from '../../raft/configuration/quorum.ts';
 import type { LogBase, Membership } from '../../raft/types.ts';
 import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.ts';
 import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.ts';
+import type { Machine } from '../../state/machine.ts';
+import { countingSink } from '../../state/snapshots/state-codec.ts';
 import {
   type Identity,
   loadAddressBook,
@@ -222,7 +224,7 @@ function rejectUnownedFiles(path: string): void {
 }
 
 /** A data directory that this process has opened and locked. */
-export class OpenDirectory implements DataDirectory, BootstrapStore {
+export class OpenDirectory implements DataDirectory<Machine>, BootstrapStore {
   /** The bootstrap record that this server has signed to create a cluster with others; null:
    * none. */
   readonly signed: SignedBootstrap | null;
@@ -282,7 +284,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    * @param giveUp ends the wait
    * @throws QuorateError when it is damaged, missing, or of another server.
    */
-  openLog(membership: Membership, giveUp?: AbortSignal): Promise<OpenedLog> {
+  openLog(membership: Membership, giveUp?: AbortSignal): Promise<OpenedLog<Machine>> {
     const { error } = this.#identity;
     if (error === undefined)
       return whenSpace(() => this.#openLog(membership, giveUp), this.#deps, giveUp);
@@ -291,7 +293,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     return Promise.reject(new QuorateError('DAMAGED', message));
   }
 
-  async #openLog(membership: Membership, signal?: AbortSignal): Promise<OpenedLog> {
+  async #openLog(membership: Membership, signal?: AbortSignal): Promise<OpenedLog<Machine>> {
     const opened = await promised<OpenedWal>(
       (done) => openWal(this.#walOptions(membership), this.#walDeps(), done),
       {
@@ -322,12 +324,18 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   /** Creates an empty log, then makes this server the member that owns it, durably. Waits while the
    * disk is full.
    * @param giveUp ends that wait */
-  initializeLog(membership: Membership, base: LogBase, giveUp?: AbortSignal): Promise<OpenedLog> {
-    const initialize = async (): Promise<OpenedLog> => {
+  initializeLog(
+    membership: Membership,
+    base: LogBase,
+    giveUp?: AbortSignal,
+  ): Promise<OpenedLog<Machine>> {
+    const initialize = async (): Promise<OpenedLog<Machine>> => {
       // The identity is written first. After a crash, a log without an identity would count as a
       // damaged directory.
       await promised((done) => this.keepIdentity(done));
-      const opened = await promised<OpenedLog>((done) => this.createLog(membership, base, done));
+      const opened = await promised<OpenedLog<Machine>>((done) =>
+        this.createLog(membership, base, done),
+      );
       await promised((done) => this.saveMembership(membership, done)).catch(async (error) => {
         await new Promise<void>((closed) => closeOpened(opened, closed));
         throw error;
@@ -340,7 +348,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   createLog(
     membership: Membership,
     base: LogBase,
-    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+    done: (error: DiskError | null, opened: OpenedLog<Machine> | null) => void,
   ): void {
     const options = this.#walOptions(membership);
     const { path } = this.#options;
@@ -374,13 +382,13 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     const { directory: logDirectory, segmentBytesMax } = this.#walOptions(membership);
     const directory = this.#files;
     const target = { directory, logDirectory, owner: membership, segmentBytesMax };
-    openIncoming({ ...target, signal, verifyStoreFile }, offer, done);
+    openIncoming({ ...target, signal, verifyStoreFile, countingSink }, offer, done);
   }
 
   installIncoming(
     membership: Membership,
     signal: AbortSignal,
-    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+    done: (error: DiskError | null, opened: OpenedLog<Machine> | null) => void,
   ): void {
     installSnapshot(this.#files, this.#walOptions(membership), this.#walDeps(), (error) => {
       // This bypasses the check in `openLog` for the mark that `distrust` writes. So a member whose
@@ -543,7 +551,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     membership: Membership,
     wal: OpenedWal,
     signal?: AbortSignal,
-  ): Promise<OpenedLog> {
+  ): Promise<OpenedLog<Machine>> {
     const { path, scrubBytesPerSecond: bytesPerSecond = 0 } = this.#options;
     const { clock, log } = this.#deps;
     const votes = isVoter(newestConfiguration(wal.recovered).configuration, membership.memberId);

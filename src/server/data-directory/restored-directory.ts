@@ -11,6 +11,7 @@ import { nodeClock } from '../../base/node-clock.ts';
 import type { ClusterNodeOptions } from '../../cluster/wiring/cluster-node.ts';
 import type { Membership } from '../../raft/types.ts';
 import { closeOpened, type OpenedLog } from '../../replica/data-directory.ts';
+import type { Machine } from '../../state/machine.ts';
 import type { Step } from '../../storage/disk/disk.ts';
 import { promised } from '../../storage/disk/disk-errors.ts';
 import type { RestoredReport } from '../../transport/messages/handshake.ts';
@@ -23,7 +24,7 @@ export interface RestoredDirectoryDeps {
   readonly directory: OpenDirectory;
   readonly log: Log;
   /** Called when the server may run as the only member of the restored cluster. */
-  readonly started: (membership: Membership, opened: OpenedLog) => void;
+  readonly started: (membership: Membership, opened: OpenedLog<Machine>) => void;
   /** Called after the restored log was set aside: the server must start over, and join the cluster
    * at these addresses. */
   readonly setAside: (addresses: readonly string[]) => void;
@@ -49,7 +50,7 @@ export class RestoredDirectory {
   readonly #membership: Membership;
   readonly #deps: RestoredDirectoryDeps;
   /** The restored log; null while it is closed, and after it was handed to the running member. */
-  #opened: OpenedLog | null = null;
+  #opened: OpenedLog<Machine> | null = null;
   /** Resolves when the latest write to the directory has ended. */
   #writing: Promise<unknown> = Promise.resolve();
   readonly #closing = new AbortController();
@@ -99,7 +100,7 @@ export class RestoredDirectory {
 
   /** Holds the opened log until the server starts the cluster or joins another. Opening it has
    * shown that the directory is intact and belongs to this server. */
-  hold(opened: OpenedLog): void {
+  hold(opened: OpenedLog<Machine>): void {
     this.#opened = opened;
   }
 

@@ -10,6 +10,8 @@ import { ProgressLog } from '../../base/progress-log.ts';
 import type { Index } from '../../raft/types.ts';
 import type { StoreDirectory } from '../../replica/checkpoints/open-state.ts';
 import { addState, type OpenedLog } from '../../replica/data-directory.ts';
+import type { Machine } from '../../state/machine.ts';
+import { machineFactory } from '../../state/restoring.ts';
 import { machineVersions } from '../../state/versions.ts';
 import { promised } from '../../storage/disk/disk-errors.ts';
 import type { OpenedWal } from '../../storage/log/open-wal.ts';
@@ -44,7 +46,7 @@ export async function withState(
   deps: Pick<SnapshotFilesDeps, 'log' | 'signal'> & {
     readonly consumed?: ConsumedSnapshot | undefined;
   },
-): Promise<OpenedLog> {
+): Promise<OpenedLog<Machine>> {
   const { log, signal } = deps;
   const { readThrough, rewrite } = deps.consumed ?? {};
   const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log, signal, readThrough });
@@ -53,7 +55,7 @@ export async function withState(
   const moved = (index: number, bytes: number): void => reading.moved({ index, bytes });
   const directory = storeDirectory(data, receivedStoreFile(data, opened.recovered.base.index), log);
   const sources = { clusterId, snapshots, directory, newestVersion, log, moved, rewrite };
-  return await promised((done) => addState(opened, sources, done));
+  return await promised((done) => addState(opened, { ...sources, machines: machineFactory }, done));
 }
 
 /** Removes the state of a log that will be replaced, and incoming snapshots. A power cut may bring

@@ -8,6 +8,7 @@ import { givesUpAtStart } from '../../cluster/bootstrap/rules/giving-up.ts';
 import { checkUnused, mayBeUnused } from '../../cluster/bootstrap/unused-log.ts';
 import type { Membership } from '../../raft/types.ts';
 import type { OpenedLog } from '../../replica/data-directory.ts';
+import type { Machine } from '../../state/machine.ts';
 import { namesOtherServer } from '../own-machine.ts';
 import type { ServerConfig } from '../settings/config.ts';
 import type { OpenDirectory } from './data-directory.ts';
@@ -22,7 +23,7 @@ export async function openLogAtStart(
   membership: Membership,
   config: ServerConfig,
   giveUp: AbortSignal,
-): Promise<OpenedLog | null> {
+): Promise<OpenedLog<Machine> | null> {
   const opened = await directory.openLog(membership, giveUp);
   if (!mayBeUnused(membership, opened)) return opened;
   const namesOthers = await namesOtherServer(config);

@@ -6,7 +6,7 @@
 import { defaultPolicy, type MembershipPolicy } from '../../cluster/membership/planner/policy.ts';
 import { raftOptionsDefault } from '../../raft/options.ts';
 import { checkpointDefaults } from '../../replica/checkpoints/checkpointer.ts';
-import type { ReplicaOptions } from '../../replica/replica.ts';
+import type { ServedReplicaOptions } from '../../serving/served-replica.ts';
 import { machineVersions } from '../../state/versions.ts';
 import { storeCapacityBytes } from '../../storage/store/store-files.ts';
 import { unshippedMillisMax } from '../backup/backups.ts';
@@ -27,7 +27,10 @@ const unanimousTimeouts = 3;
  * because all servers must agree on it. */
 const idlePauseMillis = 200;
 
-export function replicaOptions(config: ServerConfig, directory: OpenDirectory): ReplicaOptions {
+export function replicaOptions(
+  config: ServerConfig,
+  directory: OpenDirectory,
+): ServedReplicaOptions {
   const { segmentBytes, keptBytesMax } = directory;
   const tickMillis = config.heartbeatInterval / ticksPerHeartbeat;
   const electionTicksMin = Math.round(config.electionTimeoutMin / tickMillis);

@@ -64,7 +64,7 @@ interface LeaseManagerOptions {
 export interface LeaseManagerDeps extends PartDeps<'clock'> {
   readonly core: Pick<RaftCore, 'lastIndex' | 'electionTimeoutTicks'>;
   readonly machine: Pick<Machine, 'checkpointDueMillis'> & { readonly leases: LeaseView };
-  readonly requests: Pick<Requests, 'executeHere'>;
+  readonly requests: Pick<Requests<Reply>, 'executeHere'>;
   readonly alarm: Pick<DiskAlarm, 'blocksWrites'>;
 }
 
@@ -241,7 +241,7 @@ interface Keepalive {
 }
 
 interface KeepalivesDeps extends PartDeps<'clock'> {
-  readonly requests: Pick<Requests, 'execute'>;
+  readonly requests: Pick<Requests<Reply>, 'execute'>;
 }
 
 /** Combines the keepalives of this server's clients into one command, so that one log entry renews

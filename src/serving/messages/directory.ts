@@ -7,11 +7,11 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
-import type { Roster } from '../../cluster/gossip/roster.ts';
 import type { ClusterMember, MemberChanges } from '../../proto/client/member-events.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import type { MemberFeed } from '../programs.ts';
 import type { ProgramEntry } from './program-notices.ts';
+import type { ServerList } from './server-list.ts';
 
 /** How long the programs of a server that has failed have to show up at another, milliseconds. They
  * notice a silent server about when gossip does, and may then dial it once more in vain. */
@@ -30,14 +30,14 @@ export class Directory {
   /** Called when a member may have changed. */
   onChanged: (name: string) => void = () => {};
   readonly #clock: Clock;
-  readonly #roster: Pick<Roster, 'members'>;
+  readonly #roster: Pick<ServerList, 'members'>;
   readonly #homes = new Map<string, Map<PeerId, ProgramEntry>>();
   readonly #byServer = new Map<PeerId, Map<string, ProgramEntry>>();
   readonly #absences = new Map<PeerId, Timer>();
   readonly #readers = new Set<Reader>();
   #willWake = false;
 
-  constructor(clock: Clock, roster: Pick<Roster, 'members'>) {
+  constructor(clock: Clock, roster: Pick<ServerList, 'members'>) {
     this.#clock = clock;
     this.#roster = roster;
   }

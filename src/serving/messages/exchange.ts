@@ -10,13 +10,13 @@
 import type { Clock } from '../../base/clock.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import type { Rng } from '../../base/rng.ts';
-import type { Roster } from '../../cluster/gossip/roster.ts';
 import type { ClusterMember } from '../../proto/client/member-events.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import type { Directory } from './directory.ts';
 import type { Message } from './envelope-codec.ts';
 import type { Messenger } from './messenger.ts';
 import { batchesOf, type Notice, noticesCodec } from './program-notices.ts';
+import type { ServerList } from './server-list.ts';
 
 /** The ids of barriers are below this number, and those of programs' messages are not. */
 export const barrierIdEnd = 2 ** 32;
@@ -49,7 +49,7 @@ export interface ExchangeDeps {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly self: PeerId;
-  readonly roster: Pick<Roster, 'members'>;
+  readonly roster: Pick<ServerList, 'members'>;
   readonly directory: Directory;
   readonly messenger: Pick<Messenger, 'send'>;
   /** Broadcasts for this server's programs may have been lost. */

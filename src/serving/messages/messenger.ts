@@ -11,7 +11,6 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { Meters } from '../../base/metrics/meters.ts';
 import type { Rng } from '../../base/rng.ts';
 import type { Gossip } from '../../cluster/gossip/gossip.ts';
-import type { Members, Roster } from '../../cluster/gossip/roster.ts';
 import type { Peers } from '../../replica/links/peers.ts';
 import type { PeerId, Transport } from '../../transport/transport.ts';
 import {
@@ -22,6 +21,7 @@ import {
 } from './envelope-codec.ts';
 import { Inbox, type InboxDeps } from './inbox.ts';
 import { Outbox, type Outgoing, type Place } from './outbox.ts';
+import type { Members, ServerList } from './server-list.ts';
 
 /** The most members that relay one frame. The first may lack a link too. */
 const hopsMax = 2;
@@ -40,7 +40,7 @@ export interface MessengerDeps {
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'send'>;
   readonly peers: Pick<Peers, 'self' | 'want' | 'peerHandshake' | 'maySpeakFor'>;
   readonly gossip: Pick<Gossip, 'members' | 'relays' | 'record'>;
-  readonly roster: Pick<Roster, 'members' | 'onChanged'>;
+  readonly roster: Pick<ServerList, 'members' | 'onChanged'>;
   readonly meters?: Meters | undefined;
 }
 

@@ -8,7 +8,6 @@
 import type { ErrorCode, ErrorInfo } from '../../base/errors.ts';
 import type { Meters } from '../../base/metrics/meters.ts';
 import { oneLine } from '../../base/text/one-line.ts';
-import type { Roster } from '../../cluster/gossip/roster.ts';
 import type { PeerId } from '../../transport/transport.ts';
 import type { Attachment } from './attachment.ts';
 import type { Directory } from './directory.ts';
@@ -17,6 +16,7 @@ import { barrierIdEnd, type Exchange } from './exchange.ts';
 import type { Messenger } from './messenger.ts';
 import type { Miss } from './outbox.ts';
 import type { Pools } from './pools.ts';
+import type { ServerList } from './server-list.ts';
 
 const overloaded: ErrorInfo = {
   code: 'OVERLOADED',
@@ -25,7 +25,7 @@ const overloaded: ErrorInfo = {
 
 /** What the routes work with. */
 export interface RoutesDeps {
-  readonly roster: Pick<Roster, 'members'>;
+  readonly roster: Pick<ServerList, 'members'>;
   readonly directory: Directory;
   readonly exchange: Exchange;
   readonly messenger: Pick<Messenger, 'send'>;

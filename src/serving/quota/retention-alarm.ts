@@ -5,9 +5,9 @@
  * Invariant: the alarm depends only on the applied state, so every server raises it.
  */
 
+import { heldBackAlarm } from '../../model/held-back-alarm.ts';
 import type { PartDeps } from '../../replica/part-deps.ts';
 import type { Machine } from '../../state/machine.ts';
-import { heldBackAlarm } from '../../wire/status/cluster-advice.ts';
 
 /** The most streams that the alarm names, so that it stays one line. */
 const namedMax = 3;

@@ -11,7 +11,9 @@
 import type { ErrorInfo } from '../../base/errors.ts';
 import type { Usage } from '../../base/metrics/usage.ts';
 import { mebibyte } from '../../base/text/units.ts';
+import { freeBytesOf } from '../../replica/health/short-disk.ts';
 import type { PartDeps } from '../../replica/part-deps.ts';
+import type { Admission } from '../../replica/replica-service.ts';
 import { type AuthChange, root } from '../../state/commands/auth-commands.ts';
 import { encodeCommand } from '../../state/commands/command-codec.ts';
 import type { Command } from '../../state/commands/commands.ts';
@@ -20,8 +22,6 @@ import { shortBoundBytesMax } from '../../state/keys/key-span.ts';
 import type { Machine } from '../../state/machine.ts';
 import type { Weight } from '../../state/state-part.ts';
 import { heapGrowthOf, longBoundBytesOf } from '../../state/state-weight.ts';
-import type { Outcome } from '../api.ts';
-import { freeBytesOf } from '../reads/read-holds.ts';
 import { FleetReserve } from './fleet-reserve.ts';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.ts';
 
@@ -59,14 +59,6 @@ export interface StateQuotaDeps extends HistoryCompactorDeps, PartDeps<'diskSpac
    * @default never */
   readonly isHistoryInTheWay?: () => boolean;
 }
-
-/** Whether a command may be proposed. */
-export type Admission = Outcome<{
-  /** Releases the memory reserved for the command. Call it once, when the command is answered. */
-  readonly release?: () => void;
-  /** An altered command to propose instead of the original; undefined if the original is fine. */
-  readonly command?: Uint8Array;
-}>;
 
 const admitted: Admission = { ok: true, value: {} };
 

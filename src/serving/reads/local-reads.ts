@@ -215,7 +215,11 @@ function otherReads(
     readLog: (from, answer, isWanted) =>
       behindBarrier(deps, 'linearizable', answer, (member) =>
         deps.logReads.run({ member, answer, isWanted }, (read) => {
-          if (read.mayPause()) member.snapshots.readLog(from, read.answer);
+          if (!read.mayPause()) return;
+          const { revision } = member.machine;
+          member.snapshots.readLog(from, (outcome) => {
+            read.answer(outcome.ok ? { ok: true, value: { ...outcome.value, revision } } : outcome);
+          });
         }),
       ),
   };

@@ -9,11 +9,10 @@
  * Invariant: every hold ends, after a limited time or when the disk needs its space.
  */
 
-import { mebibyte } from '../../base/text/units.ts';
 import type { GuardedStore } from '../../replica/checkpoints/guarded-store.ts';
+import { freeBytesOf, isDiskShort } from '../../replica/health/short-disk.ts';
 import type { PartDeps } from '../../replica/part-deps.ts';
 import type { KeyStoreView } from '../../state/keys/key-values.ts';
-import type { DiskError } from '../../storage/disk/disk.ts';
 
 /** How long a client may take between two pages of a list (`pauseMillisMax`), and for all pages
  * after their revision was compacted (`totalMillisMax`), milliseconds. */
@@ -27,30 +26,6 @@ const renewedHoldsMax = 1000;
 /** A reader can keep a compacted revision for at least this time, and at most twice as long,
  * milliseconds. The time must suffice for the state check, which reads all keys slowly. */
 const periodMillis = 30 * 60_000;
-
-/** The disk counts as short when its free space is less than this share of the old data that a
- * reader holds. Holding fewer bytes than `heldBytesMin` never makes a read fail. */
-const freeShare = 0.5;
-const heldBytesMin = mebibyte;
-
-/**
- * Whether a reader must give up the old data that it keeps on disk, because otherwise it could fill
- * the disk.
- */
-export function isDiskShort(heldBytes: number, freeBytes: number): boolean {
-  return heldBytes >= heldBytesMin && freeBytes < heldBytes * freeShare;
-}
-
-/** The free space of the disk, bytes; Infinity if unknown. */
-export function freeBytesOf({ diskSpace }: PartDeps<'diskSpace'>): number {
-  return diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
-}
-
-/** The error for a reader whose old data was dropped because the disk ran short. */
-export const shortDisk: DiskError = {
-  code: 'ABORT_ERR',
-  message: 'it took so long that the old data which it needs would have filled the disk',
-};
 
 export interface ReadHoldsDeps extends PartDeps<'clock' | 'diskSpace'> {
   readonly rows: Pick<GuardedStore, 'endViews'>;

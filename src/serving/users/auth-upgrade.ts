@@ -9,10 +9,12 @@
  * version tells that the change is due. Until then, the server serves only clients with the secret.
  */
 
+import type { Outcome } from '../../base/outcome.ts';
 import type { Reads } from '../../replica/consensus/reads.ts';
 import type { PartDeps } from '../../replica/part-deps.ts';
 import { type AuthChange, type AuthState, root } from '../../state/commands/auth-commands.ts';
 import { encodeCommand } from '../../state/commands/command-codec.ts';
+import type { Reply } from '../../state/commands/commands.ts';
 import type { Machine } from '../../state/machine.ts';
 
 /** The first version of the state machine whose users have never counted without authentication. */
@@ -24,7 +26,9 @@ const pauseMillis = 200;
 /** The hash that no password matches. */
 const noPassword = '';
 
-export interface AuthUpgradeDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
+export interface AuthUpgradeDeps extends PartDeps<'clock' | 'log' | 'core'> {
+  /** Brings a command into the log, here or through the leader. */
+  readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
   readonly machine: Pick<Machine, 'version' | 'auth' | 'appliedIndex' | 'appliedTerm'>;
   readonly reads: Pick<Reads, 'barrier'>;
   /** Makes a random key for signing tokens. @default the cluster has no secret. 0.2.0 ignored its

@@ -8,6 +8,7 @@
 
 import type { ErrorInfo } from '../../base/errors.ts';
 import { type ByteText, byteText } from '../../base/text/byte-text.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { GroupName } from '../../model/data.ts';
 import { leasesMax } from '../../model/limits.ts';
 import {
@@ -27,7 +28,7 @@ import type { ApplyMeta, Reply } from '../commands/commands.ts';
 import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.ts';
 import type { LeaseView } from '../leases/leases.ts';
 import type { Groups } from '../queues/groups.ts';
-import { type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { RowsOf } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart, Weight } from '../state-part.ts';
 import type { ZnodeView } from '../zookeeper/znodes.ts';
 import { AuthDraft, copyOf } from './auth-draft.ts';

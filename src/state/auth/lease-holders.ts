@@ -10,6 +10,7 @@
 
 import { decode, encode, record, text, u32 } from '../../base/encoding/format.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { numberKey } from '../../base/store-keys.ts';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
 import { type AuthState, authNameBytesMax } from '../commands/auth-commands.ts';
@@ -17,7 +18,7 @@ import { type Command, operationsOf } from '../commands/commands.ts';
 import type { WriteOp } from '../commands/key-commands.ts';
 import { addToCounter, counterAt } from '../rows/counters.ts';
 import type { Rows } from '../rows/rows.ts';
-import { numberKey, table } from '../rows/tables.ts';
+import { table } from '../rows/tables.ts';
 
 /** The bytes that a lease and a ZooKeeper session count towards their user's limit. The size of a
  * session includes the longest possible identities. */

@@ -5,12 +5,13 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import { rejected } from '../../machine/rejected.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { Alarm, SetAlarm } from '../commands/cluster-commands.ts';
 import type { ApplyMeta, Command, Reply } from '../commands/commands.ts';
 import type { WriteOp } from '../commands/key-commands.ts';
-import { rejected } from '../../machine/rejected.ts';
 import { kindOf, weightOf } from '../formats.ts';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart } from '../state-part.ts';
 
 /** The most alarms that can be raised at once: both types for each member of a large cluster. */

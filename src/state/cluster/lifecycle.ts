@@ -8,11 +8,12 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import { type ClusterStage, givenUpError } from '../../machine/cluster-stage.ts';
+import { rejected } from '../../machine/rejected.ts';
 import type { LogBase } from '../../raft/types.ts';
 import type { GiveUp } from '../commands/cluster-commands.ts';
 import type { ApplyMeta, Command, Reply } from '../commands/commands.ts';
 import type { PutOp } from '../commands/key-commands.ts';
-import { rejected } from '../../machine/rejected.ts';
 import type { RowOf } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart } from '../state-part.ts';
 
@@ -29,16 +30,6 @@ const housekeeping: ReadonlySet<string> = new Set<Command['op']>([
   'checkState',
   'giveUp',
 ]);
-
-/** The error for writes and joins after a cluster was given up. */
-export const givenUpError: ErrorInfo = {
-  code: 'STOPPING',
-  message: 'this server gives up its unused cluster, to join another one: connect again',
-};
-
-/** Whether a cluster was never used, is in use, or was given up by its only server. The stage
- * changes only once: from `unused` to one of the others. */
-export type ClusterStage = 'unused' | 'used' | 'givenUp';
 
 /** Tracks whether the cluster was ever used. Only a cluster that is not in use has a snapshot row
  * for its stage, so a restored or imported cluster counts as used. */

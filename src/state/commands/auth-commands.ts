@@ -19,10 +19,11 @@ import {
 } from '../../base/encoding/format.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
+import { logPosition } from '../../machine/core-commands.ts';
 import type { KeyRange } from '../../model/data.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
 import type { Index } from '../../raft/types.ts';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { type CommandTable, sessionTag } from '../command-format.ts';
 
 /** The name of the administrator, and of the role that may do everything. */
 export const root = 'root';

@@ -5,19 +5,9 @@
  */
 
 import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.ts';
-import {
-  flag,
-  list,
-  optional,
-  record,
-  text,
-  u16,
-  u32,
-  u64,
-  word,
-} from '../../base/encoding/format.ts';
-import { commandBytesMax } from '../../base/limits.ts';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { flag, list, record, text, u16, u64, word } from '../../base/encoding/format.ts';
+import { coreCommands, coreReplies, logPosition } from '../../machine/core-commands.ts';
+import { type CommandTable, sessionTag } from '../command-format.ts';
 import { sessionCaller } from './auth-commands.ts';
 
 /** The commands that open and close client sessions. They count as `frees`, so they are accepted
@@ -37,36 +27,9 @@ export const sessionCommands = {
 /** A command that opens or closes a client session. */
 export type SessionCommand = UnionOf<'op', typeof sessionCommands>;
 
-/** One setting of the operator's policy, such as `voters` = `5`. Most settings are interpreted by
- * cluster/membership. */
-export interface PolicySetting {
-  readonly name: string;
-  /** The setting's value. An empty value in a command removes the setting, so its default
-   * applies. */
-  readonly value: string;
-}
-
-/** The byte format of a list of policy settings. The state machine enforces lower limits than
- * this. */
-export function policySettings(count: Format<number>, bytesMax: number) {
-  const setting = { name: text(bytesMax, 'name'), value: text(bytesMax, 'value') };
-  return list(count, record<PolicySetting>(setting), 0xffff, 'words');
-}
-
 /** The command that changes the operator's policy: the cluster-wide settings. */
 export const policyCommands = {
-  /** Changes the given settings; others keep their values. The command needs no session, because a
-   * repeat has no further effect. */
-  setPolicy: {
-    code: 6,
-    weight: 'keeps',
-    body: record({
-      /** The log index at which the policy must have been changed last (0: never), or the command
-       * fails with CONFLICT; null: no check. */
-      expectedIndex: optional(u64),
-      words: policySettings(u32, commandBytesMax),
-    }),
-  },
+  setPolicy: { ...coreCommands.setPolicy, weight: 'keeps' },
 } satisfies CommandTable;
 
 /** The command that changes settings of the operator's policy. */
@@ -74,12 +37,8 @@ export type SetPolicy = UnionOf<'op', typeof policyCommands>;
 
 /** The commands about the state machine itself. Only the leader proposes them. */
 export const versionCommands = {
-  /** Activates a version of the state machine (versions.ts), once every member supports that
-   * version. Reply: `versionRaised`. */
-  raiseVersion: { code: 64, weight: 'keeps', body: record({ version: u64 }) },
-  /** Makes every member hash its state at this entry (replica/health/state-check). The command
-   * changes nothing. Reply: `stateChecked`. */
-  checkState: { code: 65, weight: 'keeps', body: record({}) },
+  raiseVersion: { ...coreCommands.raiseVersion, weight: 'keeps' },
+  checkState: { ...coreCommands.checkState, weight: 'keeps' },
 } satisfies CommandTable;
 
 /** A command that raises the state machine version, or makes the members compare their states. */
@@ -87,9 +46,7 @@ export type VersionCommand = UnionOf<'op', typeof versionCommands>;
 
 /** The command that gives up an unused cluster. Only the cluster's single server proposes it. */
 export const lifecycleCommands = {
-  /** Gives up a cluster that was never used: from here on the cluster rejects writes
-   * (cluster/lifecycle.ts). CONFLICT if the cluster was used. Reply: `givenUp`. */
-  giveUp: { code: 66, weight: 'frees', body: record({}) },
+  giveUp: { ...coreCommands.giveUp, weight: 'frees' },
 } satisfies CommandTable;
 
 /** The command that gives up an unused cluster, so that its server can join another cluster. */
@@ -169,16 +126,12 @@ export type SetListings = UnionOf<'op', typeof listingCommands>;
 /** The formats of the replies to commands about sessions, policy, alarms, member lists and
  * versions. */
 export const clusterReplies = {
+  ...coreReplies,
   session: { code: 1, body: record({ ...logPosition, session: u64 }) },
   closed: { code: 2, body: record(logPosition) },
-  policySet: { code: 7, body: record(logPosition) },
   alarmSet: { code: 40, body: record({ ...logPosition, wasRaised: flag }) },
   listingsSet: { code: 41, body: record(logPosition) },
-  /** The reply to `raiseVersion`, with the state machine version that is active afterwards. */
-  versionRaised: { code: 64, body: record({ ...logPosition, version: u64 }) },
-  stateChecked: { code: 65, body: record(logPosition) },
-  givenUp: { code: 66, body: record(logPosition) },
 };
 
 /** A reply to a command about sessions, policy, alarms, member lists or versions. */
-export type ClusterReply = UnionOf<'kind', typeof clusterReplies>;
+export type ClusterReply = UnionOf<'kind', Omit<typeof clusterReplies, 'rejected'>>;

@@ -12,6 +12,7 @@ import { bodyReader, encode } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import { unlessThrown } from '../../base/errors.ts';
 import { commandBytesMax } from '../../base/limits.ts';
+import { tryDecode } from '../../machine/state-machine.ts';
 import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import { commandVersion, headBytes, sessionTag } from '../command-format.ts';
 import { commandFormats } from '../formats.ts';
@@ -56,14 +57,16 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return command;
 }
 
+const decoder = { decode: decodeCommand };
+
 /** Like `decodeCommand`, but returns a WireError instead of throwing it. */
 export function tryDecodeCommand(bytes: Uint8Array): Command | WireError {
-  try {
-    return decodeCommand(bytes);
-  } catch (error) {
-    if (error instanceof WireError) return error;
-    throw error;
-  }
+  return tryDecode(decoder, bytes);
+}
+
+/** Whether an encoded command renews leases. */
+export function isKeepalive(command: Uint8Array): boolean {
+  return command[0] === commandFormats.renewLeases.code;
 }
 
 /** Returns the change of users or roles in an encoded command. Null: the bytes are another command,

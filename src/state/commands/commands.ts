@@ -5,6 +5,7 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import type { EntryMeta } from '../../machine/entry-meta.ts';
 import type {
   AddResult,
   DeleteRangeResult,
@@ -120,11 +121,7 @@ export type Command =
 export type CommandOf<Op extends Command['op']> = Extract<Command, { readonly op: Op }>;
 
 /** Data of the log entry that contains a command. */
-export interface ApplyMeta {
-  readonly index: Index;
-  readonly term: Term;
-  /** The leader's timestamp, milliseconds since 1970. It goes back when a clock is corrected. */
-  readonly timeMillis: number;
+export interface ApplyMeta extends EntryMeta {
   /** For an append in a shared entry: how many records the entry's earlier appends have for the
    * same stream, whether or not they were applied. @default 0 */
   readonly recordsBefore?: number;

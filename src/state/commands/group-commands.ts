@@ -19,9 +19,10 @@ import {
   u16,
   u64,
 } from '../../base/encoding/format.ts';
+import { logPosition } from '../../machine/core-commands.ts';
 import type { RecordRetry } from '../../model/data.ts';
 import { leasesPerCommandMax } from '../../model/limits.ts';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { type CommandTable, sessionTag } from '../command-format.ts';
 
 /** The byte format of the name of a stream or group. The state machine enforces a lower limit. */
 const name = text(1024, 'name');

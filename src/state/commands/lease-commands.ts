@@ -6,8 +6,9 @@
  */
 
 import { numbers, record, type UnionOf, u64 } from '../../base/encoding/format.ts';
+import { logPosition } from '../../machine/core-commands.ts';
 import { leaseId, leaseIds } from '../../model/lease-formats.ts';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { type CommandTable, sessionTag } from '../command-format.ts';
 
 /** The two times that leaders count and write into the log, milliseconds (leases.ts). */
 export const logTime = {

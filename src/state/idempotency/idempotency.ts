@@ -18,18 +18,19 @@
  */
 
 import { decode, encode } from '../../base/encoding/format.ts';
+import { numberInKey, numberKey, rowsIn, withPrefix } from '../../base/store-keys.ts';
 import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.ts';
+import { rejected } from '../../machine/rejected.ts';
 import type { KeyResult } from '../../model/data.ts';
 import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../model/limits.ts';
 import { type AuthState, root } from '../commands/auth-commands.ts';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.ts';
-import { rejected } from '../../machine/rejected.ts';
 import type { KeyTransactions } from '../keys/key-transaction.ts';
 import { reply as replyFormat } from '../reply-format.ts';
 import { addToCounter, counterAt } from '../rows/counters.ts';
-import { noValue, type Rows, rowsIn } from '../rows/rows.ts';
+import { noValue, type Rows } from '../rows/rows.ts';
 import { StoredDeadlines } from '../rows/stored-deadlines.ts';
-import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.ts';
+import { table } from '../rows/tables.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { StatePart, Timed, Weight } from '../state-part.ts';
 import { WriteAccess } from './write-access.ts';

@@ -9,10 +9,11 @@
  * gets data that the own write would not have returned. Source: docs/adr/0017.
  */
 
+import { numberInKey, numberKey, rowsIn, withPrefix } from '../../base/store-keys.ts';
 import { type ByteText, byteText, textBytes, utf8Text } from '../../base/text/byte-text.ts';
 import { operationsOf, type WriteOnce } from '../commands/commands.ts';
-import { type Rows, rowsIn } from '../rows/rows.ts';
-import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.ts';
+import type { Rows } from '../rows/rows.ts';
+import { table } from '../rows/tables.ts';
 
 /** Estimated bytes of a row, without its key's text and its value. */
 const rowCost = 50;

@@ -26,11 +26,12 @@ import {
 } from '../../base/encoding/format.ts';
 import { error } from '../../base/encoding/rejection-format.ts';
 import { commandBytesMax, counterMax } from '../../base/limits.ts';
+import { logPosition } from '../../machine/core-commands.ts';
 import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../model/data.ts';
 import { leaseId } from '../../model/lease-formats.ts';
 import { batchRecordsMax, keyBytesMax } from '../../model/limits.ts';
 import type { SessionTag } from '../../model/sessions/session-tag.ts';
-import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
+import { type CommandFormats, sessionTag } from '../command-format.ts';
 import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.ts';
 import type {
   AcknowledgeOp,

@@ -13,11 +13,12 @@
 import { isLong } from '../../base/encoding/byte-parts.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import type { RowSpan, ValueUse } from '../../base/store.ts';
+import { numberKey, withPrefix } from '../../base/store-keys.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { Rows } from '../rows/rows.ts';
 import { contains, overlap, shortestAbove } from '../rows/sections.ts';
-import { numberKey, table, withPrefix } from '../rows/tables.ts';
-import { StateRowError } from '../snapshots/state-rows.ts';
+import { table } from '../rows/tables.ts';
 import {
   deletedBy,
   KeySections,

@@ -5,9 +5,10 @@
 
 import { firstIndex } from '../../base/collections/search.ts';
 import type { RowSpan } from '../../base/store.ts';
+import { withPrefix } from '../../base/store-keys.ts';
 import { type ByteText, byteText } from '../../base/text/byte-text.ts';
 import type { KeyRange } from '../../model/data.ts';
-import { table, withPrefix } from '../rows/tables.ts';
+import { table } from '../rows/tables.ts';
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
 export type KeySpan = RowSpan;

@@ -14,14 +14,10 @@ import { isLong } from '../../base/encoding/byte-parts.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import { keyHistorySetting } from '../../base/limits.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
 import type { Rows } from '../rows/rows.ts';
-import {
-  type RevisionGap,
-  type RowOf,
-  type RowsOf,
-  StateRowError,
-} from '../snapshots/state-rows.ts';
+import type { RevisionGap, RowOf, RowsOf } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart, Weight } from '../state-part.ts';
 import { KeyHistory, type LargeDeletion } from './key-history.ts';
 import { KeyIndex, liveOf, type NewestVersion } from './key-index.ts';

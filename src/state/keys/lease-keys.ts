@@ -9,10 +9,11 @@
 
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
+import { numberKey, rowsIn, withPrefix } from '../../base/store-keys.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
-import { firstKeyIn, type Rows, rowsIn } from '../rows/rows.ts';
-import { numberKey, table, withPrefix } from '../rows/tables.ts';
+import { firstKeyIn, type Rows } from '../rows/rows.ts';
+import { table } from '../rows/tables.ts';
 import { deletedBy, type KeySections } from './key-sections.ts';
 import type { KeyVersion } from './key-version.ts';
 

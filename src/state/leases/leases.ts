@@ -13,17 +13,18 @@
 
 import { assert, unreachable } from '../../base/assert.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
+import { rejected } from '../../machine/rejected.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../model/lease-id.ts';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.ts';
 import type { LeaseCommand, LogTime } from '../commands/lease-commands.ts';
-import { rejected } from '../../machine/rejected.ts';
 import type { SpanSet } from '../keys/key-span.ts';
 import type { KeyValues } from '../keys/key-values.ts';
 import type { LeasedKey } from '../keys/lease-keys.ts';
 import { numbersBehind } from '../new-cluster.ts';
-import { type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { RowsOf } from '../snapshots/state-rows.ts';
 import {
   chained,
   type FrozenPart,

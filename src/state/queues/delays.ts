@@ -9,11 +9,11 @@
  */
 
 import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.ts';
+import { numberInKey, numberKey } from '../../base/store-keys.ts';
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
 import type { GroupName } from '../../model/data.ts';
 import { streamNameBytesMax } from '../../model/limits.ts';
 import type { Rows } from '../rows/rows.ts';
-import { numberInKey, numberKey } from '../rows/tables.ts';
 import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.ts';
 
 /** The most timers that one log entry starts, and the most work that it does for expired timers. If

@@ -10,9 +10,9 @@
 import sortedBTree from 'sorted-btree';
 import { assert } from '../../base/assert.ts';
 import { decode, encode, u64 } from '../../base/encoding/format.ts';
+import { numberInKey } from '../../base/store-keys.ts';
 import type { GroupName, GroupState } from '../../model/data.ts';
 import type { Rows } from '../rows/rows.ts';
-import { numberInKey } from '../rows/tables.ts';
 import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshots/state-rows.ts';
 import {
   firstRows,

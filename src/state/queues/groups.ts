@@ -10,6 +10,8 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.ts';
+import { rejectedWith } from '../../machine/rejected.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { GroupName, GroupState } from '../../model/data.ts';
 import { type LeaseId, leaseNotFound } from '../../model/lease-id.ts';
 import { deliveredAtOnceMax, groupsMax, leaseTtlMillisMax } from '../../model/limits.ts';
@@ -17,9 +19,8 @@ import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, Reply } from '../commands/commands.ts';
 import type { Consume, GroupCommand } from '../commands/group-commands.ts';
 import type { AcknowledgeOp } from '../commands/key-commands.ts';
-import { rejectedWith } from '../../machine/rejected.ts';
 import { validateStreamName } from '../commands/stream-name.ts';
-import { type HeldRecord, type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { HeldRecord, RowsOf } from '../snapshots/state-rows.ts';
 import {
   chained,
   type FrozenPart,

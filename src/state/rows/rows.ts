@@ -11,35 +11,20 @@ import { assert } from '../../base/assert.ts';
 import { trimBuffer } from '../../base/encoding/join-bytes.ts';
 import type {
   ReadableStore,
-  RowChanges,
   RowReader,
   RowSpan,
   Scan,
   StoreView,
   TakeRow,
 } from '../../base/store.ts';
+import type { RowBatch } from '../../machine/state-machine.ts';
 import { type Changes, Overlay } from './overlay.ts';
 
 /** Estimated heap bytes of a changed row, without its key and value. */
 const changeCost = 200;
 
-/** The most rows, and about the most bytes, that `rowsIn` reads ahead in one scan. Its first scan
- * reads a single row, because many callers want no more. */
-const pageRowsMax = 256;
-const pageBytes = 256 * 1024;
-
 /** The empty value, for rows whose key holds all the information. */
 export const noValue = new Uint8Array(0);
-
-/** A batch of changed rows that must be written to the disk store. */
-export interface RowBatch {
-  readonly changes: RowChanges;
-  /** The estimated memory of the changes, in bytes. */
-  readonly bytes: number;
-  /** Must be called once the store has the changes. Batches must be written in the order in which
-   * they were taken. */
-  readonly written: () => void;
-}
 
 const noRows: StoreView = { get: () => null, scan: () => {}, release: () => {} };
 
@@ -153,28 +138,6 @@ export class Rows implements RowReader {
     this.#overlay.set(key, value);
     const isNew = this.#overlay.size > size;
     this.#overlayBytes += (isNew ? changeCost + key.length : 0) + (value?.length ?? 0);
-  }
-}
-
-/** Yields the rows of a key range in ascending order. The generator reads some rows ahead and keeps
- * no cursor open, so the caller may take its time, and may change rows that it has received. */
-export function* rowsIn(
-  reader: RowReader,
-  span: RowSpan,
-): Generator<readonly [key: string, value: Uint8Array]> {
-  let pageRows = 1;
-  for (let from: string | null = span.from; from !== null;) {
-    const page: (readonly [string, Uint8Array])[] = [];
-    let bytes = 0;
-    const rest = { from, end: span.end };
-    from = null;
-    reader.scan(rest, 'ascending', (key, value) => {
-      bytes += key.length + value.length;
-      if (page.push([key, value]) === pageRows || bytes >= pageBytes) from = `${key}\0`;
-      return from === null;
-    });
-    yield* page;
-    pageRows = Math.min(16 * pageRows, pageRowsMax);
   }
 }
 

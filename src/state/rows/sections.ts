@@ -11,9 +11,9 @@ import sortedBTree from 'sorted-btree';
 import { ascending } from '../../base/byte-order.ts';
 import { decode, encode, type Format } from '../../base/encoding/format.ts';
 import type { RowSpan } from '../../base/store.ts';
+import { rowsIn, withPrefix } from '../../base/store-keys.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
-import { type Rows, rowsIn } from './rows.ts';
-import { withPrefix } from './tables.ts';
+import type { Rows } from './rows.ts';
 
 /** Estimated heap bytes of one section (a summary of adjacent rows), without its first key. */
 const sectionCost = 200;

@@ -12,9 +12,9 @@
 
 import { decode, encode, u64 } from '../../base/encoding/format.ts';
 import type { RowSpan } from '../../base/store.ts';
+import { numberInKey, numberKey, rowsIn, withPrefix } from '../../base/store-keys.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
-import { firstKeyIn, type Rows, rowsIn } from './rows.ts';
-import { numberInKey, numberKey, withPrefix } from './tables.ts';
+import { firstKeyIn, type Rows } from './rows.ts';
 
 /** The most deadlines that one time checkpoint (a log entry that advances time) starts, and the
  * most that it ends. That takes about 20 ms. If more are due, the next checkpoint follows at

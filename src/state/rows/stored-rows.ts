@@ -6,7 +6,8 @@
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.ts';
 import type { RowReader, RowSpan, TakeRow } from '../../base/store.ts';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
 import type { FreezeScope, FrozenPart, StatePart } from '../state-part.ts';
 import type { Rows } from './rows.ts';
 import { allTables, replicatedTables } from './tables.ts';

@@ -4,6 +4,7 @@
  */
 
 import type { RowSpan } from '../../base/store.ts';
+import { withPrefix } from '../../base/store-keys.ts';
 
 /** The tables of the disk store. Each table is the rows whose keys begin with its letter. */
 export const table = {
@@ -61,15 +62,6 @@ const localTables: readonly string[] = [
  * that is restored only to verify a backup does not store them. */
 export const bulkTables: readonly string[] = [table.keys, table.values];
 
-/** The range of all row keys that begin with `prefix`. The prefix must begin with a table's
- * letter. */
-export function withPrefix(prefix: string): RowSpan {
-  let last = prefix.length - 1;
-  while (prefix[last] === '\xff') last -= 1;
-  const end = prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
-  return { from: prefix, end };
-}
-
 /** The key range of all rows of the state machine. Keys that begin with a character below "a" are
  * reserved for the replica's own use. */
 export const allTables: RowSpan = { from: 'a', end: null };
@@ -79,23 +71,3 @@ export const replicatedTables: readonly RowSpan[] = Object.values(table)
   .filter((letter) => !localTables.includes(letter))
   .sort()
   .map(withPrefix);
-
-/** Encodes a 64-bit integer as 8 big-endian characters for a row key. The keys of non-negative
- * numbers sort like the numbers. */
-export function numberKey(number: number | bigint): string {
-  const isSimple = typeof number === 'number' && number >= 0;
-  const high = isSimple ? Math.floor(number / 2 ** 32) : Number(BigInt(number) >> 32n);
-  const low = isSimple ? number >>> 0 : Number(BigInt(number) & 0xffff_ffffn);
-  return fourChars(high) + fourChars(low);
-}
-
-/** Decodes a non-negative number that `numberKey` has written at offset `at` of a row key. */
-export function numberInKey(key: string, at: number): number {
-  let number = 0;
-  for (let i = 0; i < 8; i++) number = number * 256 + key.charCodeAt(at + i);
-  return number;
-}
-
-function fourChars(word: number): string {
-  return String.fromCharCode(word >>> 24, (word >>> 16) & 255, (word >>> 8) & 255, word & 255);
-}

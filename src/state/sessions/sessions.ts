@@ -12,17 +12,19 @@
 import { assert } from '../../base/assert.ts';
 import { decode, encode } from '../../base/encoding/format.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
+import { numberKey } from '../../base/store-keys.ts';
+import { messageCharsMax } from '../../machine/rejected.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { KeyResult, KeyValue } from '../../model/data.ts';
 import type { SessionTag } from '../../model/sessions/session-tag.ts';
 import type { Index } from '../../raft/types.ts';
 import type { Caller, SessionCaller } from '../commands/auth-commands.ts';
 import type { SessionCommand } from '../commands/cluster-commands.ts';
 import type { ApplyMeta, Reply } from '../commands/commands.ts';
-import { messageCharsMax } from '../../machine/rejected.ts';
 import { reply as replyFormat } from '../reply-format.ts';
 import type { Rows } from '../rows/rows.ts';
-import { numberKey, table } from '../rows/tables.ts';
-import { type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
+import { table } from '../rows/tables.ts';
+import type { RowsOf } from '../snapshots/state-rows.ts';
 import type { FrozenPart, StatePart } from '../state-part.ts';
 
 /** The most client sessions. Opening another closes the least recently used session. */

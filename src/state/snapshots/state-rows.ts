@@ -20,9 +20,10 @@ import {
   u64OrNull,
 } from '../../base/encoding/format.ts';
 import { frameBytesMax } from '../../base/limits.ts';
+import { memberRows, policyRows } from '../../machine/core-rows.ts';
+import type { FrozenRows } from '../../machine/state-machine.ts';
 import { leaseId } from '../../model/lease-formats.ts';
 import { streamNameBytesMax } from '../../model/limits.ts';
-import type { LogBase } from '../../raft/types.ts';
 import type { RowTable } from '../command-format.ts';
 import type { Limits } from '../commands/auth-commands.ts';
 import {
@@ -32,7 +33,7 @@ import {
   sessionCaller,
   tokenKey,
 } from '../commands/auth-commands.ts';
-import { alarm, listings, policySettings } from '../commands/cluster-commands.ts';
+import { alarm, listings } from '../commands/cluster-commands.ts';
 import { groupName } from '../commands/group-commands.ts';
 import { logTime } from '../commands/lease-commands.ts';
 import { reply } from '../reply-format.ts';
@@ -41,52 +42,6 @@ import { znodeRows } from '../zookeeper/znode-rows.ts';
 
 /** The most views (ranges of a stream's records) in one snapshot row. */
 export const streamPartMax = 1024;
-
-/** The longest text in a snapshot row, in UTF-8 bytes. The limit equals that for texts in a Raft
- * configuration (storage/codecs/configuration-codec.ts). */
-const textBytesMax = 16 * 1024;
-
-const line = text(textBytesMax, 'text');
-const memberIds = list(u16, u64, 0xffff, 'members');
-
-const policy = record({
-  /** Index of the log entry that last changed the policy; 0: the policy was never set. */
-  index: u64,
-  /** The settings that the operator has set. All other settings have their defaults. */
-  words: policySettings(u16, textBytesMax),
-});
-
-/** The operator's cluster-wide settings, and the log entry that last changed them. */
-export type PolicyState = ValueOf<typeof policy>;
-
-const tombstone = record({
-  id: u64,
-  peerId: line,
-  name: line,
-  /** Log index of the first configuration without this member. */
-  removedAtIndex: u64,
-  /** True if the leader evicted the member automatically, not an operator. The server may then
-   * rejoin by itself, as a new member. */
-  mayRejoin: flag,
-});
-
-/** The record of a removed member. It is kept for ever, because the member's id is never reused. */
-export type Tombstone = ValueOf<typeof tombstone>;
-
-const history = record({
-  index: u64,
-  term: u64,
-  /** When the leader proposed the configuration, milliseconds since 1970; 0 for the bootstrap. */
-  timeMillis: u64,
-  reason: line,
-  voters: memberIds,
-  votersOutgoing: memberIds,
-  learners: memberIds,
-  learnersNext: memberIds,
-});
-
-/** An entry in the history of Raft configurations. */
-export type HistoryRow = ValueOf<typeof history>;
 
 const lease = record({
   id: leaseId,
@@ -290,8 +245,8 @@ const stored = record({ table: u8, run: bytes(frameBytesMax, 'run of rows') });
 
 /** The formats of the snapshot rows of each kind of state, in the order of a snapshot. */
 export const stateRows = {
-  policy: { policy: { code: 1, occurs: 'once', body: policy } },
-  members: { tombstone: { code: 2, body: tombstone }, history: { code: 3, body: history } },
+  policy: policyRows,
+  members: memberRows,
   /** Marks a cluster that was never used. A cluster in use has no such row. */
   lifecycle: { unused: { code: 4, body: record({ isGivenUp: flag }) } },
   /** The ids and URLs under which etcd's clients see the members. No row if they were never set. */
@@ -328,22 +283,4 @@ export type StateRow = RowsOf<Kind>;
 export type RowOf<Name extends StateRow['kind']> = Extract<StateRow, { readonly kind: Name }>;
 
 /** A point-in-time copy of the state machine. Entries that are applied later do not change it. */
-export interface FrozenState {
-  /** The last applied entry, and the newest applied configuration with its index. */
-  readonly base: LogBase;
-  /** The machine's time, milliseconds since 1970. */
-  readonly timeMillis: number;
-  /** The active state machine version (versions.ts). */
-  readonly version: number;
-  /** The snapshot rows, created on demand. They can be iterated only once. */
-  readonly rows: Iterator<StateRow>;
-  /** Must be called when the rows are not needed any more. Until then the machine does not reuse
-   * the memory of deleted values. */
-  readonly done: () => void;
-}
-
-/** Thrown when rows of a snapshot or of the store contradict each other, are missing or are out of
- * order, so that they cannot be the state of a state machine. */
-export class StateRowError extends Error {
-  override readonly name = 'StateRowError';
-}
+export type FrozenState = FrozenRows<StateRow>;

@@ -10,7 +10,8 @@
 import { assert } from '../../base/assert.ts';
 import { decode, encode, numbers } from '../../base/encoding/format.ts';
 import type { RowReader } from '../../base/store.ts';
-import { type ListState, StateRowError } from '../snapshots/state-rows.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
+import type { ListState } from '../snapshots/state-rows.ts';
 import { keyOf, type Section, type StreamTable, spanOf } from './stream-table.ts';
 
 /** The number of items in a stored chunk, and so the most in the in-memory tail. It is small,

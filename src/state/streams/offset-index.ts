@@ -10,10 +10,11 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import { batchRecordsMax } from '../../model/limits.ts';
 import type { Index } from '../../raft/types.ts';
 import type { KeptRecords, RecordPosition } from '../commands/commands.ts';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.ts';
 import { section } from './stream-table.ts';
 

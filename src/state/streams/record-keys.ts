@@ -8,10 +8,10 @@
  */
 
 import { decode, encode, record, u16, u64 } from '../../base/encoding/format.ts';
+import { numberInKey, numberKey } from '../../base/store-keys.ts';
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
 import type { RecordPosition } from '../commands/commands.ts';
-import { numberInKey, numberKey } from '../rows/tables.ts';
 import type { StreamRowsAt } from './chunked-list.ts';
 import { firstRows, keyOf, prefixOf, section } from './stream-table.ts';
 

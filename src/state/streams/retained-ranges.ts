@@ -4,17 +4,11 @@
  * empty range stays empty: trimmed records never return, and new ones come after all ranges.
  */
 
-import type { Index } from '../../raft/types.ts';
+import type { EntryRange, RecordSearch } from '../../machine/retention.ts';
 import type { Stream } from './stream.ts';
 
-/** The log entries `first` … `last`. */
-export interface EntryRange {
-  readonly first: Index;
-  readonly last: Index;
-}
-
 /** Searches ranges of the log for retained stream records, a few streams at a time. */
-export class RetainedRanges {
+export class RetainedRanges implements RecordSearch {
   readonly #streams: Iterator<Stream>;
   /** Ranges in which no record was found so far, in ascending order. */
   #empty: readonly EntryRange[];

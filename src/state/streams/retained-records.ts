@@ -8,9 +8,10 @@
 
 import sortedBTree from 'sorted-btree';
 import { firstIndex } from '../../base/collections/search.ts';
+import type { EntryRange, NeededEntries } from '../../machine/retention.ts';
 import type { Index } from '../../raft/types.ts';
+import { onlyRecords } from '../commands/command-codec.ts';
 import type { KeptRecords } from '../commands/commands.ts';
-import type { EntryRange } from './retained-ranges.ts';
 import { entryOverheadBytes, type Stream } from './stream.ts';
 import type { Streams } from './streams.ts';
 
@@ -30,7 +31,7 @@ export interface RetainedEntry {
 
 /** A point-in-time view of the retained records of all streams. A stream that changes while the
  * view exists is in memory twice. */
-export class RetainedRecords {
+export class RetainedRecords implements NeededEntries {
   /** The last entry that was applied when the view was taken. */
   readonly index: Index;
   readonly #streams: ReturnType<Streams['view']>;
@@ -77,6 +78,11 @@ export class RetainedRecords {
     for (let index = Math.max(first, this.index + 1); index <= last; index++) {
       yield { index, streams: null };
     }
+  }
+
+  /** Shrinks a transaction or a shared entry to its retained records. */
+  reduce({ streams }: RetainedEntry, data: Uint8Array): Uint8Array {
+    return streams === null ? data : onlyRecords(data, streams);
   }
 
   /**

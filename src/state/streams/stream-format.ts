@@ -17,9 +17,10 @@ import {
   type Variants,
 } from '../../base/encoding/format.ts';
 import { commandBytesMax } from '../../base/limits.ts';
+import { logPosition } from '../../machine/core-commands.ts';
 import type { Retention, StreamState, StreamView } from '../../model/data.ts';
 import { streamViewsReported } from '../../model/limits.ts';
-import { type CommandFormats, logPosition, sessionTag } from '../command-format.ts';
+import { type CommandFormats, sessionTag } from '../command-format.ts';
 import type {
   Append,
   ChangeStream,

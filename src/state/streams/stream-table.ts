@@ -11,10 +11,12 @@
 
 import { bytes, decode, encode, record } from '../../base/encoding/format.ts';
 import type { RowReader, RowSpan } from '../../base/store.ts';
+import { numberKey, withPrefix } from '../../base/store-keys.ts';
 import { byteText, textBytes } from '../../base/text/byte-text.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { Rows } from '../rows/rows.ts';
-import { numberKey, table, withPrefix } from '../rows/tables.ts';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import { table } from '../rows/tables.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
 
 /** The letter that marks each kind of row (section) in the keys of streams and groups. In a section
  * with a capital letter, a row's value is the key of another row, which is deleted together with

@@ -4,9 +4,10 @@
  * except the newest; their numbers are not reused.
  */
 
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { StreamView } from '../../model/data.ts';
 import { streamViewsReported } from '../../model/limits.ts';
-import { type RowOf, StateRowError, streamPartMax } from '../snapshots/state-rows.ts';
+import { type RowOf, streamPartMax } from '../snapshots/state-rows.ts';
 
 /** The most views (ranges of records) that a stream keeps. Opening another view is rejected until
  * the oldest views are trimmed. */

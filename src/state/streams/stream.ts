@@ -9,10 +9,11 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { Retention, StreamState } from '../../model/data.ts';
 import type { Index } from '../../raft/types.ts';
 import type { ApplyMeta, RecordPosition } from '../commands/commands.ts';
-import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshots/state-rows.ts';
+import type { RowOf, RowsOf, Trim } from '../snapshots/state-rows.ts';
 import type { StreamRowsAt } from './chunked-list.ts';
 import { OffsetIndex } from './offset-index.ts';
 import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.ts';

@@ -12,6 +12,8 @@ import { ascending } from '../../base/byte-order.ts';
 import { lengthOf } from '../../base/encoding/join-bytes.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
 import { counterMax } from '../../base/limits.ts';
+import { rejected, rejectedWith } from '../../machine/rejected.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { AppendOpResult, StreamState } from '../../model/data.ts';
 import { batchRecordsMax } from '../../model/limits.ts';
 import type { Index, LogBase } from '../../raft/types.ts';
@@ -26,10 +28,9 @@ import type {
   StreamCommand,
 } from '../commands/commands.ts';
 import type { AppendOp, Claim } from '../commands/key-commands.ts';
-import { rejected, rejectedWith } from '../../machine/rejected.ts';
 import { validateStreamName } from '../commands/stream-name.ts';
 import { type Delays, delayBytes } from '../queues/delays.ts';
-import { type RowOf, type RowsOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { RowOf, RowsOf } from '../snapshots/state-rows.ts';
 import {
   chained,
   type FrozenPart,

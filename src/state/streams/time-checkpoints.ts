@@ -9,8 +9,9 @@
  */
 
 import { firstIndex } from '../../base/collections/search.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { Index } from '../../raft/types.ts';
-import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
 
 /** Old time checkpoints are thinned out until their distance is up to 1/128 of their age. So an age
  * limit may delete a record later by that fraction. */

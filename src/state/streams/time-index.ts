@@ -12,7 +12,8 @@
  * or before the first kept record.
  */
 
-import { type RowOf, StateRowError } from '../snapshots/state-rows.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
+import type { RowOf } from '../snapshots/state-rows.ts';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.ts';
 import { section } from './stream-table.ts';
 

@@ -19,9 +19,10 @@ import {
 } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import { commandBytesMax } from '../../base/limits.ts';
+import { logPosition } from '../../machine/core-commands.ts';
 import { leaseId } from '../../model/lease-formats.ts';
 import { txnOpsMax } from '../../model/limits.ts';
-import { type CommandTable, logPosition, sessionTag } from '../command-format.ts';
+import { type CommandTable, sessionTag } from '../command-format.ts';
 import { caller } from '../commands/auth-commands.ts';
 import { quotaPath } from './znode-path.ts';
 

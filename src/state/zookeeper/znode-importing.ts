@@ -6,11 +6,12 @@
  */
 
 import { containerSetting } from '../../base/limits.ts';
+import { rowsIn } from '../../base/store-keys.ts';
 import { utf8Text } from '../../base/text/byte-text.ts';
 import { oneLine } from '../../base/text/one-line.ts';
+import { StateRowError } from '../../machine/row-chunks.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
-import { type Rows, rowsIn } from '../rows/rows.ts';
-import { StateRowError } from '../snapshots/state-rows.ts';
+import type { Rows } from '../rows/rows.ts';
 import { isQuotaTooDeep, measureUsage } from './quotas.ts';
 import { aclOf, deeperSpan, newZnode, pathOf, type Znode, type ZnodeFields } from './znode.ts';
 import type { AclEntry } from './znode-commands.ts';

@@ -8,10 +8,11 @@
 
 import { record, u64 } from '../../base/encoding/format.ts';
 import type { RowSpan } from '../../base/store.ts';
+import { withPrefix } from '../../base/store-keys.ts';
 import type { ByteText } from '../../base/text/byte-text.ts';
 import type { Rows } from '../rows/rows.ts';
 import { overlap, type SectionOf, Sections, shortestAbove } from '../rows/sections.ts';
-import { table, withPrefix } from '../rows/tables.ts';
+import { table } from '../rows/tables.ts';
 
 /** The number and sizes of a set of znodes. */
 export interface Totals {

@@ -8,13 +8,14 @@
 
 import { firstIndex } from '../../base/collections/search.ts';
 import type { RowSpan } from '../../base/store.ts';
+import { numberKey, rowsIn, withPrefix } from '../../base/store-keys.ts';
 import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.ts';
 import type { LeaseId } from '../../model/lease-id.ts';
 import type { KeySpan } from '../keys/key-span.ts';
 import { addToCounter, counterAt } from '../rows/counters.ts';
 import { RecentlyUsed } from '../rows/recently-used.ts';
-import { firstKeyIn, noValue, type Rows, rowsIn } from '../rows/rows.ts';
-import { numberKey, table, withPrefix } from '../rows/tables.ts';
+import { firstKeyIn, noValue, type Rows } from '../rows/rows.ts';
+import { table } from '../rows/tables.ts';
 import { type ChildListing, ChildListings } from './child-listings.ts';
 import {
   type Acl,

@@ -52,11 +52,12 @@ import { decodeSegmentHeader, type LogOwner } from '../segments/segment-header.t
 import type { SegmentRange } from '../segments/segment-index.ts';
 import { scanSegment } from '../segments/segment-scan.ts';
 import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.ts';
-import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.ts';
+import { readSnapshot, wholeFrameBytes } from './snapshot-reader.ts';
 import {
   type IncomingSnapshot,
   pagesWriteBytesMax,
   type SnapshotOffer,
+  type SnapshotSink,
   waitingBytesMax,
 } from './snapshot-store.ts';
 
@@ -132,7 +133,7 @@ class IncomingFiles implements IncomingSnapshot {
   }
 
   #verify(verified: (bytes: number) => void, done: ResultDone<SnapshotHeader>): void {
-    const { directory, signal, offer, file, verifyStoreFile } = this.#target;
+    const { directory, signal, offer, file, verifyStoreFile, countingSink } = this.#target;
     if (offer.storeFormat !== undefined && verifyStoreFile !== undefined) {
       return verifyStoreFile(file.path, { signal, onProgress: verified }, done);
     }
@@ -231,6 +232,8 @@ export interface IncomingLocation {
   readonly logDirectory: string;
   readonly owner: LogOwner;
   readonly segmentBytesMax: number;
+  /** Checks that a chunk has whole rows of the state machine, and counts them. */
+  readonly countingSink: SnapshotSink;
   /** Verifies a store's file, and reads the header of its checkpoint. Errors: DAMAGED, or why it
    * could not be verified. @default such a file counts as damaged */
   readonly verifyStoreFile?: (
@@ -401,7 +404,7 @@ function openFile(where: IncomingLocation, path: string, found: Received, done: 
       open(false)(done);
     });
   }
-  wholeFrameBytes(path, { disk, checksum, signal }, (error, bytes) => {
+  wholeFrameBytes(path, { disk, checksum, signal }, location.countingSink, (error, bytes) => {
     if (error?.code === 'ENOENT') return open(true)(done);
     if (bytes === null) return done(error);
     found.fileOffset = bytes;

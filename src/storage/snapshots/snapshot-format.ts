@@ -13,7 +13,7 @@
 import { ByteReader } from '../../base/encoding/byte-reader.ts';
 import { ByteWriter } from '../../base/encoding/byte-writer.ts';
 import { record, u64, type ValueOf } from '../../base/encoding/format.ts';
-import { chunkBytesMax } from '../../state/snapshots/state-codec.ts';
+import { chunkBytesMax } from '../../machine/row-chunks.ts';
 import { snapshotHeaderBytesMax } from '../codecs/snapshot-codec.ts';
 import type { Checksum } from '../disk/disk.ts';
 

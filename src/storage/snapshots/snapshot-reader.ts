@@ -7,7 +7,6 @@
 import { decode } from '../../base/encoding/format.ts';
 import { WireError } from '../../base/encoding/wire-error.ts';
 import { StoreDamageError } from '../../base/store.ts';
-import { decodeRows } from '../../state/snapshots/state-codec.ts';
 import { decodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.ts';
 import {
   type Checksum,
@@ -73,15 +72,6 @@ export function readSnapshot(
   readFile(deps.disk, path, read, done);
 }
 
-/** Decodes each chunk only to count its rows, and keeps nothing. */
-export const countingSink: SnapshotSink = {
-  chunk: (bytes) => decodeRows(bytes, () => {}),
-  end: () => {},
-};
-
-/** Accepts every snapshot, only to verify it. */
-export const admitAny: Admit = () => countingSink;
-
 /**
  * Length of the whole frames at the beginning of a file that may be truncated, bytes. Errors: the
  * disk's own.
@@ -89,10 +79,11 @@ export const admitAny: Admit = () => countingSink;
 export function wholeFrameBytes(
   path: string,
   deps: SnapshotReadDeps,
+  sink: SnapshotSink,
   done: ResultDone<number>,
 ): void {
   const read: FileReader<number> = (file, size, ended) => {
-    const reading = new SnapshotReading({ file, size }, deps, admitAny);
+    const reading = new SnapshotReading({ file, size }, deps, () => sink);
     reading.run((error) => {
       if (error?.code === 'DAMAGED') ended(null, reading.wholeBytes);
       else ended(error, size);

@@ -1,10 +1,10 @@
 /**
  * The interface through which replica/ uses snapshots on disk. `snapshot-files.ts` implements it
- * over a `Disk`. Chunks are only bytes here; state/snapshots/state-codec.ts defines their content.
+ * over a `Disk`. Chunks are only bytes here; machine/row-chunks.ts defines their content.
  */
 
+import type { RowChunks } from '../../machine/row-chunks.ts';
 import type { Entry, Index } from '../../raft/types.ts';
-import type { StateChunks } from '../../state/snapshots/state-codec.ts';
 import type { SnapshotHeader } from '../codecs/snapshot-codec.ts';
 import type { Done } from '../disk/disk.ts';
 
@@ -18,7 +18,7 @@ export const waitingBytesMax = 16 * 1024 * 1024;
 export const pagesWriteBytesMax = 4 * 1024 * 1024;
 
 /** Makes the chunks of a snapshot. */
-export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
+export type ChunkSource = Pick<RowChunks<unknown>, 'next' | 'count'>;
 
 /** Receives the chunks of a snapshot that is being read. */
 export interface SnapshotSink {

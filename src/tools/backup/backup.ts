@@ -18,6 +18,7 @@ import { machineSink } from '../../replica/consensus/restore.ts';
 import { directoryAt } from '../../server/data-directory/directory-access.ts';
 import { migrateBackup, needsMigration } from '../../server/migrations/migrate-backup.ts';
 import type { Machine } from '../../state/machine.ts';
+import { machineFactory } from '../../state/restoring.ts';
 import { bulkTables } from '../../state/rows/tables.ts';
 import { machineVersions } from '../../state/versions.ts';
 import { type BackupAbout, encodeBackup } from '../../storage/backup/backup-format.ts';
@@ -165,7 +166,7 @@ export async function readWhole(
       const keep = (restored: Machine): void => {
         machine = restored;
       };
-      return machineSink(header, keep, store, leftOut);
+      return machineSink(machineFactory, header, keep, store, leftOut);
     },
     progress,
   };

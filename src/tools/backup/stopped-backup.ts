@@ -86,7 +86,7 @@ async function savePresent(file: string, data: string, reported: Reported): Prom
 
 /** Applies the rest of the log, and returns the state machine after the last entry. Entries after
  * the last checkpoint may not be committed, so their changes stay in memory. */
-async function wholeMachine(opened: OpenedLog): Promise<Machine> {
+async function wholeMachine(opened: OpenedLog<Machine>): Promise<Machine> {
   const { machine } = opened.state;
   const { lastIndex } = opened.recovered;
   if (machine.appliedIndex >= lastIndex) return machine;

@@ -15,6 +15,7 @@ import type { Entry } from '../../raft/types.ts';
 import { sha256 } from '../../server/data-directory/bootstrap.ts';
 import { directoryAt, lockStopped } from '../../server/data-directory/directory-access.ts';
 import { decodeCommand } from '../../state/commands/command-codec.ts';
+import { admitAny } from '../../state/snapshots/state-codec.ts';
 import { decodeEntries } from '../../storage/codecs/entry-codec.ts';
 import { loadBootstrap } from '../../storage/directory/directory-files.ts';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.ts';
@@ -26,7 +27,6 @@ import { type Manifest, manifestName, readManifest } from '../../storage/segment
 import { decodeSegmentHeader } from '../../storage/segments/segment-header.ts';
 import { type FoundBatch, scanSegment } from '../../storage/segments/segment-scan.ts';
 import { type ListedSnapshot, listSnapshots } from '../../storage/snapshots/snapshot-files.ts';
-import { admitAny } from '../../storage/snapshots/snapshot-reader.ts';
 import type { SignedBootstrap } from '../../wire/bootstrap-record.ts';
 
 /** One line of the output of `inspectDirectory`. Each line has a field `type`. */

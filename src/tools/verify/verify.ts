@@ -17,6 +17,8 @@ import { misfit, type SnapshotContext } from '../../replica/consensus/restore.ts
 import { directoryAt, lockDataDirectory } from '../../server/data-directory/directory-access.ts';
 import { receivedStoreFile, storeName } from '../../server/data-directory/snapshots.ts';
 import { olderFormatOf } from '../../server/migrations/migrate-directory.ts';
+import { machineFactory } from '../../state/restoring.ts';
+import { countingSink } from '../../state/snapshots/state-codec.ts';
 import { machineVersions } from '../../state/versions.ts';
 import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.ts';
 import {
@@ -40,7 +42,6 @@ import {
   listSnapshots,
   snapshotsDirectory,
 } from '../../storage/snapshots/snapshot-files.ts';
-import { countingSink } from '../../storage/snapshots/snapshot-reader.ts';
 import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.ts';
 import { openStore } from '../../storage/store/lmdb-store.ts';
 import { storeError } from '../../storage/store/store-error.ts';
@@ -246,7 +247,12 @@ export async function validateStore(
   if (error !== null) return error;
   const store = await openStore(directory, { readOnly: true }).catch(storeError);
   if ('code' in store) return store;
-  const found = machineIn(store, { clusterId, recovered, newestVersion: machineVersions.newest });
+  const found = machineIn(store, {
+    machines: machineFactory,
+    clusterId,
+    recovered,
+    newestVersion: machineVersions.newest,
+  });
   await new Promise<void>((closed) => store.close(closed));
   return 'code' in found ? found : null;
 }

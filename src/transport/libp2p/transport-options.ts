@@ -3,8 +3,7 @@
  */
 
 import type { Address } from '../../base/encoding/addresses.ts';
-import { frameBytesMax } from '../../base/limits.ts';
-import { envelopeBytesMax } from '../../serving/messages/envelope-codec.ts';
+import { frameBytesMax, serviceFrameBytesMax } from '../../base/limits.ts';
 import type { NetworkSecret } from '../network/network-secret.ts';
 import { type Admission, anyAccount } from '../port/admission.ts';
 import type { Certificates } from '../port/http-access.ts';
@@ -143,7 +142,7 @@ const channelRules: Readonly<Record<Channel, QueueRules>> = {
   gossip: { frameBytesMax: 64 * kibibyte, queuedBytesMax: mebibyte, overflow: 'dropOldest' },
   snapshot: { frameBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
   messages: {
-    frameBytesMax: envelopeBytesMax,
+    frameBytesMax: serviceFrameBytesMax,
     queuedBytesMax: 8 * mebibyte,
     overflow: 'reject',
   },

@@ -6,7 +6,7 @@
 import * as v from 'valibot';
 import { line, list, validated } from '../../base/encoding/schemas.ts';
 import { oneLine } from '../../base/text/one-line.ts';
-import { Control } from '../../proto/generated/quorate/peer/v1/peer.ts';
+import { Control } from '../../proto/generated/core/quorate/peer/v1/peer.ts';
 import { logBase, logBaseToJson } from '../../storage/codecs/configuration-codec.ts';
 import { decodeRare, encodeRare } from '../../wire/rare-messages.ts';
 import { errorForRemote, forRemote } from '../../wire/status/remote-view.ts';

@@ -13,7 +13,7 @@ import {
   type Schema,
   validated,
 } from '../../base/encoding/schemas.ts';
-import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
+import * as proto from '../../proto/generated/core/quorate/peer/v1/peer.ts';
 import {
   addresses,
   decodeRare,

@@ -10,7 +10,7 @@ import {
   settingsBytesMax,
   zoneBytesMax,
 } from '../../base/encoding/text-limits.ts';
-import type { MemberRecord as WireRecord } from '../../proto/generated/quorate/peer/v1/peer.ts';
+import type { MemberRecord as WireRecord } from '../../proto/generated/core/quorate/peer/v1/peer.ts';
 import { addresses, hexId, name, peerId, version } from '../../wire/rare-messages.ts';
 import { diskFitnesses, problems } from '../../wire/status/problems.ts';
 import { type Tags, whyNoTags } from '../../wire/status/tags.ts';

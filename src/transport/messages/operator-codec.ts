@@ -5,7 +5,7 @@
 
 import { WireError } from '../../base/encoding/wire-error.ts';
 import { unlessThrown } from '../../base/errors.ts';
-import { methods } from '../../proto/client/api.ts';
+import { QuorateDefinition } from '../../proto/generated/core/quorate/v1/quorate.ts';
 import {
   type LeaderMethod,
   type OperatorRequest,
@@ -13,6 +13,8 @@ import {
   validateNames,
 } from '../../wire/operator-methods.ts';
 import { decode, encode, type MessageType } from '../../wire/protobuf.ts';
+
+const { methods } = QuorateDefinition;
 
 /** Writes an operator's request. Its `type` is left out, because the control message around it
  * names the method. */

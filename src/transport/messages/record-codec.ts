@@ -10,7 +10,7 @@ import type { Format } from '../../base/encoding/format.ts';
 import { joinBytes } from '../../base/encoding/join-bytes.ts';
 import { validated } from '../../base/encoding/schemas.ts';
 import { utf8Bytes } from '../../base/text/utf8.ts';
-import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
+import * as proto from '../../proto/generated/core/quorate/peer/v1/peer.ts';
 import { copyOf, encode } from '../../wire/protobuf.ts';
 import { decodeRare, encodeRare } from '../../wire/rare-messages.ts';
 import { frameCodec } from './frame-codec.ts';

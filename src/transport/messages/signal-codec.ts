@@ -3,7 +3,7 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.ts';
-import * as proto from '../../proto/generated/quorate/peer/v1/peer.ts';
+import * as proto from '../../proto/generated/core/quorate/peer/v1/peer.ts';
 import { decodeRare, encodeRare } from '../../wire/rare-messages.ts';
 import { handshakeBytesMax } from './handshake-codec.ts';
 

@@ -38,3 +38,14 @@ export function positionAfter(
 export function isLastPart(part: TransferPart): boolean {
   return part.type === 'piece' && part.bytes.length === 0;
 }
+
+/** A client's request for the next part of a backup. */
+export interface BackupAsked {
+  /** The client's number for this backup. */
+  readonly backup: number;
+  /** The position up to which the client has received the backup; null requests the first frame,
+   * which describes the backup. */
+  readonly after: TransferPosition | null;
+  /** The connection of this request. @default it never ends */
+  readonly connection?: { readonly isClosed: boolean } | undefined;
+}

@@ -48,7 +48,3 @@ export function chooseCluster(clusters: readonly ClusterContact[]): string {
   const choices = clusters.map((one) => `to join ${describeCluster(one)}, ${joinOptions(one)}`);
   return `Start this server again; ${choices.join('; ')}`;
 }
-
-/** Begins the alarm about streams that exceed their retention. The names of the streams and their
- * groups follow, up to the end of the alarm. */
-export const heldBackAlarm = 'a consumer group holds a stream back beyond its retention';

@@ -5,8 +5,8 @@
  */
 
 import type { Decoded } from '../../base/decoded.ts';
-import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.ts';
-import type { Member } from '../../proto/generated/types/quorate/v1/quorate.ts';
+import type { Member } from '../../proto/generated/core/types/quorate/v1/quorate.ts';
+import type { ClusterStatus, MemberStatus } from './status.ts';
 
 /** The troubles, the worst first. Each takes away at least what the later ones do. */
 const troubles = [

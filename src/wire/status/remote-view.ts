@@ -7,7 +7,7 @@
 import type { Addressed } from '../../base/encoding/address-list.ts';
 import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.ts';
 import type { ErrorInfo } from '../../base/errors.ts';
-import type { ClusterStatus } from '../../proto/client/client-messages.ts';
+import type { ClusterStatus } from './status.ts';
 import { secondCluster } from './verdict.ts';
 
 /** The addresses without loopback addresses, which would mislead a reader on another machine. */

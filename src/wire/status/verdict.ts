@@ -7,16 +7,10 @@
  */
 
 import { durationText } from '../../base/text/units.ts';
-import type {
-  Finding,
-  MemberStatus,
-  ObservedStatus,
-  OtherCluster,
-  Verdict,
-} from '../../proto/client/client-messages.ts';
 import { expirySoonMillis } from './certificate-expiry.ts';
 import { secondClusterWarning } from './cluster-advice.ts';
 import { isAble, type Trouble, troubleOf } from './fit-members.ts';
+import type { Finding, MemberStatus, ObservedStatus, OtherCluster, Verdict } from './status.ts';
 
 /** A clock that is wrong by more than this is reported, milliseconds. The log has the same
  * limit. */

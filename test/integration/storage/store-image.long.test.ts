@@ -17,6 +17,7 @@ import type { StoreImage } from '../../../src/base/store-image.ts';
 import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.ts';
 import { directoryAt } from '../../../src/server/data-directory/directory-access.ts';
 import { verifyStoreFile } from '../../../src/server/data-directory/received-store.ts';
+import { countingSink } from '../../../src/state/snapshots/state-codec.ts';
 import { encodeSnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.ts';
 import { attempted, promised } from '../../../src/storage/disk/disk-errors.ts';
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
@@ -138,7 +139,7 @@ async function sending(rows: number) {
   const offer = { header, id: 1, estimatedBytes: 1, committed: 0, storeFormat: store.format };
   const open = () =>
     promised<IncomingSnapshot>((done) => {
-      openIncoming({ ...place, owner, verifyStoreFile }, offer, done);
+      openIncoming({ ...place, owner, verifyStoreFile, countingSink }, offer, done);
     });
   return { store, open, own: `${directory}/1.mdb`, received: `${data}/incoming/snapshot` };
 }

@@ -4,6 +4,7 @@
  * as its own. The world tests for it after every event.
  */
 
+import type { MachineVersions } from '../../../src/machine/versions.ts';
 import type { Effect } from '../../../src/raft/effects.ts';
 import type { Input } from '../../../src/raft/inputs.ts';
 import type {
@@ -17,7 +18,6 @@ import type {
 import type { Driver } from '../../../src/replica/consensus/driver.ts';
 import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.ts';
 import type { Machine } from '../../../src/state/machine.ts';
-import type { MachineVersions } from '../../../src/state/versions.ts';
 import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
 import { decodeMessage } from '../../../src/transport/messages/message-codec.ts';
 import type { Observation } from '../faults/observation.ts';

@@ -6,12 +6,12 @@
  */
 
 import type { Clock } from '../../../src/base/clock.ts';
-import type { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
 import {
   type ClusterMember,
   type MemberEvent,
   ToldMembers,
 } from '../../../src/proto/client/member-events.ts';
+import type { Service } from '../../../src/serving/service.ts';
 import { demand } from './violation.ts';
 
 /** The reader pauses this long after every third event, milliseconds, so that it falls behind. */
@@ -31,21 +31,21 @@ export class MemberEventsChecker {
   readonly events: MemberEvent[] = [];
   /** The present value of the server's tag. */
   tag = '';
-  readonly #node: ClusterNode;
+  readonly #service: Service;
   readonly #clock: Clock;
   readonly #told = new ToldMembers();
   #isPaused = false;
 
-  constructor(node: ClusterNode, clock: Clock) {
-    this.#node = node;
+  constructor(service: Service, clock: Clock) {
+    this.#service = service;
     this.#clock = clock;
-    node.roster.onChanged(() => this.#read());
+    service.roster.onChanged(() => this.#read());
     this.changeTag();
   }
 
   changeTag(): void {
     this.tag = `${this.#clock.wallMillis()}`;
-    this.#node.setTags({ at: this.tag });
+    this.#service.node.setTags({ at: this.tag });
   }
 
   /**
@@ -72,7 +72,7 @@ export class MemberEventsChecker {
   }
 
   #read(): void {
-    const { members } = this.#node.roster;
+    const { members } = this.#service.roster;
     if (members.ok) this.#told.update({ members: members.value, programs: [], isWhole: true });
     while (!this.#isPaused) {
       const event = this.#told.next();

@@ -19,11 +19,14 @@ import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.t
 import { type Intent, intentOf } from '../../../src/cluster/bootstrap/rules/intent.ts';
 import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.ts';
 import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.ts';
-import { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
+import type { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
+import type { MachineVersions } from '../../../src/machine/versions.ts';
 import type { LogBase, Membership } from '../../../src/raft/types.ts';
 import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.ts';
 import type { ReplicaApi } from '../../../src/serving/api.ts';
-import type { MachineVersions } from '../../../src/state/versions.ts';
+import { Service } from '../../../src/serving/service.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { countingSink } from '../../../src/state/snapshots/state-codec.ts';
 import {
   type Identity,
   loadAddressBook,
@@ -69,7 +72,7 @@ const directory = '/data';
 const logDirectory = '/data/log';
 
 /** Ends opening a log. `opened` is null exactly when the log cannot be opened. */
-type OpenedDone = (error: DiskError | null, opened: OpenedLog | null) => void;
+type OpenedDone = (error: DiskError | null, opened: OpenedLog<Machine> | null) => void;
 
 const checksum: Checksum = (bytes, seed) => crc32(bytes, seed);
 
@@ -135,8 +138,8 @@ export class SimServer {
   isStarting = true;
   replica: ReplicaApi | null = null;
   memberEvents: MemberEventsChecker | null = null;
-  programs: ClusterNode['programs'] | null = null;
-  #node: ClusterNode | null = null;
+  programs: Service['programs'] | null = null;
+  #node: ClusterNode<Machine> | null = null;
   /** The log that was opened last. */
   store: OpenedWal['store'] | null = null;
   readonly #plan: ServerPlan;
@@ -214,7 +217,7 @@ export class SimServer {
   }
 
   /** As in server.ts: it ends in order, after its directory is marked. The repair needs that. */
-  #distrusted(node: ClusterNode, reason: string): void {
+  #distrusted(node: ClusterNode<Machine>, reason: string): void {
     const { disk, process } = this.#deps;
     process.isDistrusted = true;
     queueMicrotask(() => {
@@ -231,7 +234,7 @@ export class SimServer {
   }
 
   /** As in supervisor.ts: the log is closed first, and then the identity is replaced. */
-  #gaveUp(node: ClusterNode, addresses: readonly string[]): void {
+  #gaveUp(node: ClusterNode<Machine>, addresses: readonly string[]): void {
     if (this.#stopping) return;
     this.#stopping = true;
     const { events } = this.#deps;
@@ -295,7 +298,7 @@ export class SimServer {
     });
     const clock = process;
     const { incarnation } = identity;
-    const node: ClusterNode = new ClusterNode(
+    const service: Service = new Service(
       {
         replica: { ...swarm, versions },
         policy: swarm.policy,
@@ -342,22 +345,23 @@ export class SimServer {
         fatal: (reason) => this.#fail(reason),
       },
     );
-    if (this.#plan.isOld) rejectNewerCommands(node.api);
-    const others = new SimFronts(swarm.faults, node.api, this.#deps);
-    const execute = node.api.execute.bind(node.api);
-    node.api.execute = (...args) => {
+    const node: ClusterNode<Machine> = service.node;
+    if (this.#plan.isOld) rejectNewerCommands(service.api);
+    const others = new SimFronts(swarm.faults, service.api, this.#deps);
+    const execute = service.api.execute.bind(service.api);
+    service.api.execute = (...args) => {
       process.spend('write');
       execute(...args);
     };
     const front = new ApiFront({ log }, process.workClock, others.authorizer);
-    front.serve(node.api);
+    front.serve(service.api);
     transport.onClient = (stream) => front.accept(stream, stream.client);
     this.#fronts = [front, others];
     this.#node = node;
-    this.replica = node.api;
-    this.memberEvents = new MemberEventsChecker(node, clock);
-    this.programs = node.programs;
-    const go = (member: Parameters<ClusterNode['start']>[0]): void => {
+    this.replica = service.api;
+    this.memberEvents = new MemberEventsChecker(service, clock);
+    this.programs = service.programs;
+    const go = (member: Parameters<ClusterNode<Machine>['start']>[0]): void => {
       this.isStarting = false;
       node.start(member).catch((error: unknown) => this.#fail(String(error)));
     };
@@ -386,10 +390,10 @@ export class SimServer {
   }
 
   /** As in start-log.ts. @param done gets null if the cluster is given up */
-  #openAtStart(membership: Membership, done: (opened: OpenedLog | null) => void): void {
+  #openAtStart(membership: Membership, done: (opened: OpenedLog<Machine> | null) => void): void {
     const { seeds, address, leader = false } = this.#plan;
     const namesOthers = seeds.some((seed) => seed !== address);
-    const open = (then: (opened: OpenedLog) => void): void => {
+    const open = (then: (opened: OpenedLog<Machine>) => void): void => {
       this.#open(membership, (error, opened) => {
         if (opened === null) this.#fail(`${error?.code}: ${error?.message}`);
         else then(opened);
@@ -433,7 +437,7 @@ export class SimServer {
 
   #found(
     peerId: string,
-    go: (member: { membership: Membership; opened: OpenedLog }) => void,
+    go: (member: { membership: Membership; opened: OpenedLog<Machine> }) => void,
   ): void {
     const { name, secrets } = this.#plan;
     const { incarnation } = this.#identity as Identity;
@@ -464,7 +468,7 @@ export class SimServer {
     });
   }
 
-  #dataDirectory(): DataDirectory {
+  #dataDirectory(): DataDirectory<Machine> {
     return {
       keepIdentity: (done) => this.#keepIdentity(done),
       createLog: (membership, base, done) => this.#createLog(membership, base, done),
@@ -472,7 +476,7 @@ export class SimServer {
         const owner = this.#identity?.membership as Membership;
         const { segmentBytesMax } = this.#plan.swarm;
         const target = { directory: this.#checked(), owner, segmentBytesMax };
-        openIncoming({ ...target, logDirectory, signal }, offer, done);
+        openIncoming({ ...target, logDirectory, signal, countingSink }, offer, done);
       },
       installIncoming: (membership, _signal, done) => {
         this.#deps.events.installs(this.tracked as TrackedMember);
@@ -492,7 +496,7 @@ export class SimServer {
   #createLog(
     membership: Membership,
     base: LogBase,
-    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+    done: (error: DiskError | null, opened: OpenedLog<Machine> | null) => void,
   ): void {
     const { disk } = this.#deps;
     const removeAll = (): void => {
@@ -509,7 +513,7 @@ export class SimServer {
     });
   }
 
-  #readOver(opened: OpenedLog): OpenedLog {
+  #readOver(opened: OpenedLog<Machine>): OpenedLog<Machine> {
     const { process: clock, disk, log, events } = this.#deps;
     const { scrubBytesPerSecond } = this.#plan.swarm;
     const damaged = (finding: ScrubFinding): void => events.damaged(finding);

@@ -8,6 +8,8 @@ import type { Clock } from '../../../src/base/clock.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { addState, type OpenedLog } from '../../../src/replica/data-directory.ts';
 import { storeScrub } from '../../../src/server/data-directory/store-scrub.ts';
+import type { Machine } from '../../../src/state/machine.ts';
+import { machineFactory } from '../../../src/state/restoring.ts';
 import type { DiskError } from '../../../src/storage/disk/disk.ts';
 import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.ts';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
@@ -35,18 +37,18 @@ export function withState(
   place: SnapshotContext & { readonly events: StoreWatcher },
   of: { readonly clusterId: string; readonly newestVersion: number },
   opened: OpenedWal,
-  done: (error: DiskError | null, opened: OpenedLog | null) => void,
+  done: (error: DiskError | null, opened: OpenedLog<Machine> | null) => void,
 ): void {
   const snapshots = filesOf(place);
   const directory = simStoreDirectory(place.disk, place.events);
-  addState(opened, { ...of, snapshots, directory, log: place.log }, done);
+  addState(opened, { ...of, machines: machineFactory, snapshots, directory, log: place.log }, done);
 }
 
 /** Creates the scrubber, as in data-directory.ts. A day is a few seconds here.
  * @param damaged called before the server is notified of damage. */
 export function scrubOf(
   deps: { readonly disk: SimDisk; readonly clock: Clock; readonly log: Log },
-  { state }: OpenedLog,
+  { state }: OpenedLog<Machine>,
   bytesPerSecond: number,
   damaged: (finding: ScrubFinding) => void,
 ): Scrub {

@@ -8,9 +8,10 @@
  */
 
 import type { Rng } from '../../../src/base/rng.ts';
+import type { MachineVersions } from '../../../src/machine/versions.ts';
 import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
-import { type MachineVersions, machineVersions } from '../../../src/state/versions.ts';
+import { machineVersions } from '../../../src/state/versions.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import { upgradesClass } from '../swarm.ts';
 import type { World } from '../world.ts';

@@ -4,6 +4,7 @@
  * revision. So any read can be checked by the times of its request and answer.
  */
 
+import { firstVersion } from '../../../src/machine/versions.ts';
 import type { LeaseId } from '../../../src/model/lease-id.ts';
 import type { Index } from '../../../src/raft/types.ts';
 import type { ChangeAuth } from '../../../src/state/commands/auth-commands.ts';
@@ -27,7 +28,6 @@ import type {
   WriteOp,
 } from '../../../src/state/commands/key-commands.ts';
 import type { LeaseCommand } from '../../../src/state/commands/lease-commands.ts';
-import { firstVersion } from '../../../src/state/versions.ts';
 import { KeyModel, type ModelChange } from '../../support/state/key-model.ts';
 import { AuthModel, guest } from './auth-model.ts';
 import { DeadlineModel } from './deadline-model.ts';

@@ -286,7 +286,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
 );
 
 /** Every message of the channel `forward`. */
-export const forward: fc.Arbitrary<ForwardMessage> = fc.oneof(
+export const forward: fc.Arbitrary<ForwardMessage<Reply>> = fc.oneof(
   fc.record({ type: fc.constant('execute' as const), ref: counter, command: bytes }),
   fc.record({
     type: fc.constant('executed' as const),

@@ -153,12 +153,12 @@ export class Source {
         isOpen = false;
         this.openViews -= 1;
       },
+      reduce: (_entry, data) => data,
       *entries({ first, last }) {
         for (const index of recorded) {
           if (!isOpen) throw new Error('the view is released');
           if (isEnded()) throw new ViewEndedError();
-          if (index >= first && index <= last)
-            yield { index, streams: [{ stream: 's', spans: [[0, 1]] }] };
+          if (index >= first && index <= last) yield { index };
         }
       },
     };

@@ -6,6 +6,7 @@
 import type { Clock } from '../../../src/base/clock.ts';
 import { StateHashing } from '../../../src/replica/health/state-check.ts';
 import { Machine } from '../../../src/state/machine.ts';
+import { hashedState } from '../../../src/state/snapshots/hashed-state.ts';
 import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.ts';
 import { base } from './fixtures.ts';
 
@@ -39,7 +40,7 @@ function frozenHash(frozen: FrozenState, keysOf: Machine): string {
   };
   let hash = '';
   new StateHashing(
-    { freeze: () => frozen, freezeKeys: () => keysOf.freezeKeys() },
+    { freezeForHash: () => hashedState(frozen, keysOf.freezeKeys()) },
     { monotonicMillis: () => 0, after } as unknown as Clock,
     (found) => {
       hash = found as string;

@@ -3,13 +3,22 @@
  */
 
 import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import * as forwards from '../../../src/transport/messages/forward-codec.ts';
+import type { Reply } from '../../../src/state/commands/commands.ts';
+import { reply } from '../../../src/state/reply-format.ts';
+import {
+  type ForwardMessage,
+  forwardCodec,
+} from '../../../src/transport/messages/forward-codec.ts';
 import * as messages from '../../../src/transport/messages/message-codec.ts';
 
 export function encodeMessage(message: Parameters<typeof messages.encodeMessage>[0]): Uint8Array {
   return wholeOf(messages.encodeMessage(message));
 }
 
-export function encodeForward(message: forwards.ForwardMessage): Uint8Array {
-  return wholeOf(forwards.encodeForward(message));
+const forwards = forwardCodec(reply);
+
+export function encodeForward(message: ForwardMessage<Reply>): Uint8Array {
+  return wholeOf(forwards.payloadOf(message));
 }
+
+export const decodeForward = forwards.decode;

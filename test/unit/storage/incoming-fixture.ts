@@ -5,7 +5,7 @@
 
 import { joinBytes } from '../../../src/base/encoding/join-bytes.ts';
 import type { Entry, Index, LogBase } from '../../../src/raft/types.ts';
-import { StateChunks } from '../../../src/state/snapshots/state-codec.ts';
+import { countingSink, StateChunks } from '../../../src/state/snapshots/state-codec.ts';
 import type { DiskError } from '../../../src/storage/disk/disk.ts';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
@@ -85,7 +85,7 @@ export class Follower {
     };
     const owner = { clusterId: 'cluster-1', memberId: 2 };
     let taken: IncomingSnapshot | null = null;
-    openIncoming({ ...order, owner, signal }, offer, (error, incoming) => {
+    openIncoming({ ...order, owner, signal, countingSink }, offer, (error, incoming) => {
       if (error !== null) throw new Error(error.message);
       taken = incoming;
     });

@@ -5,10 +5,10 @@
  */
 
 import { deserialize, serialize } from 'node:v8';
+import { numberKey, rowsIn, withPrefix } from '../../../base/store-keys.ts';
 import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.ts';
 import type { LeaseId } from '../../../model/lease-id.ts';
-import { noValue, type Rows, rowsIn } from '../../../state/rows/rows.ts';
-import { numberKey, withPrefix } from '../../../state/rows/tables.ts';
+import { noValue, type Rows } from '../../../state/rows/rows.ts';
 import type { ZnodeFields } from '../../../state/zookeeper/znode.ts';
 import type { AclEntry } from '../../../state/zookeeper/znode-commands.ts';
 

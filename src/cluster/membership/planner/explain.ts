@@ -3,8 +3,8 @@
  * leader carries out. It decides nothing.
  */
 
-import type { PlanReport, QuorumReport } from '../../../proto/client/client-messages.ts';
 import type { MemberChange, MemberId } from '../../../raft/types.ts';
+import type { PlanReport, QuorumReport } from '../../../wire/status/status.ts';
 import { isUp, locationOf, sharedNames, symptomsOf } from './member-health.ts';
 import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.ts';
 import { plan } from './planner.ts';

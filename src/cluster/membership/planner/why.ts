@@ -4,8 +4,8 @@
  */
 
 import { formatDuration, mebibyte } from '../../../base/text/units.ts';
-import type { WhyReport } from '../../../proto/client/client-messages.ts';
 import type { MemberId } from '../../../raft/types.ts';
+import type { WhyReport } from '../../../wire/status/status.ts';
 import { obstacleText } from './leadership.ts';
 import {
   goneWord,

@@ -21,7 +21,7 @@ import { WireError } from '../../../base/encoding/wire-error.ts';
 import { QuorateError } from '../../../base/errors.ts';
 import { frameBytesMax } from '../../../base/limits.ts';
 import { rowFormats } from '../../../state/formats.ts';
-import { StateChunks } from '../../../state/snapshots/state-codec.ts';
+import { admitAny, StateChunks } from '../../../state/snapshots/state-codec.ts';
 import type { StateRow } from '../../../state/snapshots/state-rows.ts';
 import {
   type BackupEntries,
@@ -48,7 +48,7 @@ import {
   snapshotCounts,
   snapshotFile,
 } from '../../../storage/snapshots/snapshot-format.ts';
-import { admitAny, readSnapshot } from '../../../storage/snapshots/snapshot-reader.ts';
+import { readSnapshot } from '../../../storage/snapshots/snapshot-reader.ts';
 import type { MigrationProgress } from '../migration.ts';
 
 /** The format in the preamble of an old file. */

@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { rowsIn } from '../../../../src/base/store-keys.ts';
 import { storeName } from '../../../../src/server/data-directory/snapshots.ts';
-import { rowsIn } from '../../../../src/state/rows/rows.ts';
 import { allTables } from '../../../../src/state/rows/tables.ts';
 import { openStore } from '../../../../src/storage/store/lmdb-store.ts';
 import { soak } from '../../../soak.ts';

@@ -7,7 +7,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
-import { decodeForward } from '../../../../src/transport/messages/forward-codec.ts';
 import {
   decodeHandshake,
   encodeHandshake,
@@ -15,7 +14,7 @@ import {
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
 import { decodeRecord, encodeRecord } from '../../../../src/transport/messages/record-codec.ts';
 import { plainFacts } from '../../../support/cluster/plain-facts.ts';
-import { encodeForward } from '../../../support/transport/whole-frames.ts';
+import { decodeForward, encodeForward } from '../../../support/transport/whole-frames.ts';
 
 const addresses = Array.from({ length: 500 }, (_, i) => `10.96.${i >> 8}.${i & 255}:5555`);
 const server = { name: 's1', version: '0.1.0', addresses };

@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type LogFields, silentLog } from '../../../../src/base/log.ts';
 import { VoteReport } from '../../../../src/cluster/bootstrap/vote-report.ts';
-import type { MemberStatus } from '../../../../src/proto/client/client-messages.ts';
+import type { MemberStatus } from '../../../../src/wire/status/status.ts';
 import { EventLog } from '../../../support/storage/wal-fixture.ts';
 
 test('a server says that it does not vote, and later what its cluster tolerates', () => {

@@ -8,10 +8,10 @@ import * as assert from 'uvu/assert';
 import { AddressProber } from '../../../../src/cluster/discovery/address-prober.ts';
 import { LostMembers } from '../../../../src/cluster/discovery/lost-members.ts';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.ts';
+import type { Tombstone } from '../../../../src/machine/core-rows.ts';
 import type { MemberInfo } from '../../../../src/raft/types.ts';
 import { Peers } from '../../../../src/replica/links/peers.ts';
-import type { Replica } from '../../../../src/replica/replica.ts';
-import type { Tombstone } from '../../../../src/state/snapshots/state-rows.ts';
+import type { ReplicaView } from '../../../../src/replica/replica-ports.ts';
 import type { ClusterRelation } from '../../../../src/transport/messages/discovery-answers.ts';
 import type { Transport } from '../../../../src/transport/transport.ts';
 import { FaultlessNetwork } from '../../../sim/env/faultless-network.ts';
@@ -60,7 +60,7 @@ class Stage {
     const replica = {
       core: { status: () => ({ role: 'leader', configuration: { members: this.members } }) },
       machine: { members: this },
-    } as unknown as Replica;
+    } as unknown as ReplicaView;
     this.#prober = new AddressProber({ transport, peers: this.#peers, clock, ownKeyAt: () => {} });
     this.lost = new LostMembers({
       prober: this.#prober,

@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ProbedServer } from '../../../../src/cluster/discovery/address-prober.ts';
 import { haltIfReplaced } from '../../../../src/cluster/discovery/replacement.ts';
-import type { Replica } from '../../../../src/replica/replica.ts';
+import type { ReplicaView } from '../../../../src/replica/replica-ports.ts';
 
 function halts(address: string, replaced: string, silentMillis: number): boolean {
   let isHalted = false;
@@ -17,7 +17,7 @@ function halts(address: string, replaced: string, silentMillis: number): boolean
     halt: () => {
       isHalted = true;
     },
-  } as unknown as Replica;
+  } as unknown as ReplicaView;
   const handshake = { clusterId: 'new', name: 'a', replaces: { clusterIds: [replaced] } };
   const server = { address, peer: 'p', handshake } as unknown as ProbedServer;
   const peers = { addressesOf: () => ['a:1'], silentForMillis: () => silentMillis };

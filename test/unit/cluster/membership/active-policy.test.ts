@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.ts';
 import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
-import type { PolicyState } from '../../../../src/state/snapshots/state-rows.ts';
+import type { PolicyState } from '../../../../src/machine/core-rows.ts';
 
 const base = { ...defaultPolicy, stabilisationMillis: 300 };
 

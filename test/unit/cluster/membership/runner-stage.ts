@@ -4,6 +4,7 @@
 
 import * as assert from 'uvu/assert';
 import type { Log } from '../../../../src/base/log.ts';
+import type { Outcome } from '../../../../src/base/outcome.ts';
 import { Rng } from '../../../../src/base/rng.ts';
 import { MembershipRunner } from '../../../../src/cluster/membership/membership-runner.ts';
 import type {
@@ -19,7 +20,6 @@ import {
   Refs,
   type RejectedRequest,
 } from '../../../../src/replica/consensus/driver.ts';
-import type { Outcome } from '../../../../src/serving/api.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { plainReport } from './planner-world.ts';
 

@@ -9,9 +9,9 @@ import * as assert from 'uvu/assert';
 import type { PeerAddresses } from '../../../../src/base/encoding/address-list.ts';
 import { Rng } from '../../../../src/base/rng.ts';
 import { Control, type ControlDeps } from '../../../../src/cluster/operator/control.ts';
+import { givenUpError } from '../../../../src/machine/cluster-stage.ts';
 import { Refs } from '../../../../src/replica/consensus/driver.ts';
-import type { Replica } from '../../../../src/replica/replica.ts';
-import { givenUpError } from '../../../../src/state/cluster/lifecycle.ts';
+import type { ReplicaView } from '../../../../src/replica/replica-ports.ts';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.ts';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
 import type { LeaderMethod, OperatorRequest } from '../../../../src/wire/operator-methods.ts';
@@ -46,7 +46,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
     },
     refs: new Refs(new Rng(1)),
     replica: () =>
-      ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Replica,
+      ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as ReplicaView,
   };
   const control = new Control(deps as unknown as ControlDeps);
   return { control, deps, reported, learned, peerHandshake, peer, clock: deps.clock };

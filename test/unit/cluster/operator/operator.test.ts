@@ -6,15 +6,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Outcome } from '../../../../src/base/outcome.ts';
 import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.ts';
 import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.ts';
 import type { Control } from '../../../../src/cluster/operator/control.ts';
 import { Operator } from '../../../../src/cluster/operator/operator.ts';
-import type { MemberStatus, ObservedStatus } from '../../../../src/proto/client/client-messages.ts';
-import type { Replica } from '../../../../src/replica/replica.ts';
-import type { Outcome } from '../../../../src/serving/api.ts';
+import type { ReplicaView } from '../../../../src/replica/replica-ports.ts';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { OperatorRequest, OperatorResponse } from '../../../../src/wire/operator-methods.ts';
+import type { MemberStatus, ObservedStatus } from '../../../../src/wire/status/status.ts';
 import { Bench, configurationOf } from '../../../support/state/fixtures.ts';
 
 const noLeader = { code: 'NO_LEADER', message: 'no leader is known' } as const;
@@ -69,7 +69,7 @@ class Stage {
       } as unknown as Control,
       replica: () => {
         own.core.leader = this.hasLeader ? 1 : 0;
-        return this.isMember ? (own as unknown as Replica) : null;
+        return this.isMember ? (own as unknown as ReplicaView) : null;
       },
       status: () => ({ ...status, self: { ...status.self, leaderless: this.leaderless } }),
     });

@@ -8,14 +8,12 @@ import * as assert from 'uvu/assert';
 import { durationText } from '../../../../src/base/text/units.ts';
 import type { ClusterReplica } from '../../../../src/cluster/membership/membership-runner.ts';
 import { clusterStatus, type StatusSources } from '../../../../src/cluster/wiring/status.ts';
-import type {
-  ObservedStatus,
-  SnapshotOnItsWay,
-} from '../../../../src/proto/client/client-messages.ts';
 import type { Configuration } from '../../../../src/raft/types.ts';
 import type { ScrubReport } from '../../../../src/replica/health/scrub-report.ts';
 import type { Peers } from '../../../../src/replica/links/peers.ts';
+import { noService } from '../../../../src/replica/replica-service.ts';
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
+import type { ObservedStatus, SnapshotOnItsWay } from '../../../../src/wire/status/status.ts';
 import { configurationOf } from '../../../support/state/fixtures.ts';
 import { noGossip } from '../no-gossip.ts';
 
@@ -76,8 +74,7 @@ function statusOf(
     identity: { clusterId: 'aa', memberId: Number(self.slice(1)) },
     membership: { standbys: () => leads.standbys, unhealthy: () => leads.unhealthy ?? [] },
     alarm: { line: 'the disk is full' },
-    quota: { line: null },
-    retention: { line: null },
+    service: noService,
     snapshots: {
       receiver: { status: leads.incoming ?? null },
       orders: { statusOf: (id: number) => leads.orders?.get(id) ?? null },

@@ -5,6 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type RowChanges, StoreDamageError, type StoreError } from '../../../../src/base/store.ts';
+import { numberKey, rowsIn, withPrefix } from '../../../../src/base/store-keys.ts';
 import type { CoreStatus } from '../../../../src/raft/status.ts';
 import {
   checkpointHeader,
@@ -21,8 +22,9 @@ import {
 } from '../../../../src/replica/checkpoints/guarded-store.ts';
 import { machineSink } from '../../../../src/replica/consensus/restore.ts';
 import { Machine, MachineParts } from '../../../../src/state/machine.ts';
-import { Rows, rowsIn } from '../../../../src/state/rows/rows.ts';
-import { numberKey, table, withPrefix } from '../../../../src/state/rows/tables.ts';
+import { machineFactory } from '../../../../src/state/restoring.ts';
+import { Rows } from '../../../../src/state/rows/rows.ts';
+import { table } from '../../../../src/state/rows/tables.ts';
 import { StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
 import type { DiskError } from '../../../../src/storage/disk/disk.ts';
 import { MemoryStore } from '../../../sim/env/memory-store.ts';
@@ -95,7 +97,7 @@ class Bench {
   restored(): Machine {
     const header = checkpointHeader(this.engine);
     assert.ok(header);
-    return restoreCheckpoint(header, this.engine);
+    return restoreCheckpoint(machineFactory, header, this.engine);
   }
 }
 
@@ -248,7 +250,7 @@ test('a snapshot is loaded into a store in batches', () => {
   const keep = (loaded: Machine): void => {
     hash = stateHash(loaded);
   };
-  const sink = machineSink({ ...frozen, clusterId: 'cluster-1' }, keep, engine);
+  const sink = machineSink(machineFactory, { ...frozen, clusterId: 'cluster-1' }, keep, engine);
   const chunks = new StateChunks(frozen.rows);
   for (let chunk = chunks.next(); chunk !== null; chunk = chunks.next()) {
     sink.chunk(chunk);
@@ -268,7 +270,7 @@ test('the next batch is decoded while one is written, and the end waits for the 
   const store = Object.assign(new MemoryStore(), {
     write: (_changes: unknown, done: (typeof writes)[number]) => writes.push(done),
   });
-  const sink = machineSink({ ...frozen, clusterId: 'cluster-1' }, () => {}, store);
+  const sink = machineSink(machineFactory, { ...frozen, clusterId: 'cluster-1' }, () => {}, store);
   const chunks = new StateChunks(frozen.rows);
   const drained: (string | undefined)[] = [];
   const done = (error: DiskError | null): number => drained.push(error?.code);

@@ -6,14 +6,16 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../../../src/base/errors.ts';
+import type { Outcome } from '../../../../src/base/outcome.ts';
 import { Rng } from '../../../../src/base/rng.ts';
 import type { Input, Proposal } from '../../../../src/raft/inputs.ts';
 import { type Driver, Refs } from '../../../../src/replica/consensus/driver.ts';
 import { Requests } from '../../../../src/replica/consensus/requests.ts';
-import type { Outcome } from '../../../../src/serving/api.ts';
-import type { Admission } from '../../../../src/serving/quota/state-quota.ts';
+import type { Admission } from '../../../../src/replica/replica-service.ts';
+import { Combiner } from '../../../../src/serving/combiner.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Command, Reply } from '../../../../src/state/commands/commands.ts';
+import { machineFormats } from '../../../../src/state/machine-formats.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { entry } from '../../raft/lone-core.ts';
 
@@ -36,7 +38,7 @@ class Stage {
   /** The commands to which `gated` applies. */
   isGated = (_: Command): boolean => true;
   quota: Admission = { ok: true, value: {} };
-  readonly requests: Requests;
+  readonly requests: Requests<Reply>;
 
   constructor() {
     const driver = {
@@ -45,7 +47,9 @@ class Stage {
         if (input.type === 'committed') this.committed.push([input.index, input.term]);
       },
     };
-    this.requests = new Requests(1, {
+    this.requests = new Requests<Reply>(1, {
+      formats: machineFormats,
+      combine: (ports) => new Combiner(ports),
       driver: driver as unknown as Driver,
       clock: this.clock,
       refs: new Refs(new Rng(1)),

@@ -5,13 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Outcome } from '../../../../src/base/outcome.ts';
+import type { MachineVersions } from '../../../../src/machine/versions.ts';
 import type { CoreStatus } from '../../../../src/raft/core.ts';
 import { VersionGate } from '../../../../src/replica/consensus/version-gate.ts';
-import type { Outcome } from '../../../../src/serving/api.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
 import type { Reply } from '../../../../src/state/commands/commands.ts';
 import { Machine } from '../../../../src/state/machine.ts';
-import { type MachineVersions, machineVersions } from '../../../../src/state/versions.ts';
+import { machineVersions } from '../../../../src/state/versions.ts';
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { configurationOf } from '../../../support/state/fixtures.ts';
@@ -45,7 +46,7 @@ class Stage {
   committedInTerm = true;
   isChanging = false;
   configurationIndex = 1;
-  readonly authUpgrade = { delaysRaise: false };
+  readonly service = { delaysRaise: false };
   readonly gate: VersionGate;
 
   constructor(known: readonly (number | null)[], own = versions) {
@@ -65,7 +66,7 @@ class Stage {
       core: { status },
       machine: this.machine,
       gossip: { record },
-      authUpgrade: this.authUpgrade,
+      service: this.service,
       isChanging: () => this.isChanging,
       execute: (command, answer) => {
         this.commands.push(command);
@@ -155,11 +156,11 @@ test('the wait counts as short unless a member stays silent', () => {
 
 test('no version is raised before authentication is on for older data', () => {
   const stage = new Stage([2]);
-  stage.authUpgrade.delaysRaise = true;
+  stage.service.delaysRaise = true;
   stage.gate.elected();
   stage.pass(1000);
   assert.is(stage.commands.length, 0);
-  stage.authUpgrade.delaysRaise = false;
+  stage.service.delaysRaise = false;
   stage.pass(50);
   assert.is(stage.commands.length, 1);
 });

@@ -7,9 +7,11 @@ import type { RaftCore } from '../../../../src/raft/core.ts';
 import type { Configuration, MemberId } from '../../../../src/raft/types.ts';
 import { DiskAlarm } from '../../../../src/replica/health/disk-alarm.ts';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { Machine } from '../../../../src/state/machine.ts';
 import type { Shortage } from '../../../../src/storage/log/log-store.ts';
 import type { DiskFitness } from '../../../../src/wire/status/problems.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
+import { base } from '../../../support/storage/wal-fixture.ts';
 import { configurationOf } from '../../raft/lone-core.ts';
 
 /** A disk without space. */
@@ -64,7 +66,7 @@ export class Stage {
         },
       },
       store: { segmentLeft: ({ entries, bytes }) => this.left - entries / 10 - bytes / 2 ** 20 },
-      machine: { stream: () => null },
+      machine: new Machine(base),
       expectsRoom: () => this.expectsRoom,
       gossip: {
         disk: (fitness) => void this.reported.push(fitness),

@@ -16,7 +16,7 @@ class Stage {
     appliedIndex: 5,
     weight: { total: 1000 },
     keyChanges: { historyBytes: 0 },
-    streams: { weight: { total: 0 } },
+    recordBytes: 0,
   };
   readonly other = { memberId: 2, disk: 'well', stateBytes: 1000 };
   lacksSnapshotSpace = false;
@@ -75,7 +75,11 @@ test('a leader gives up history only if that brings a full member back', () => {
     Object.assign(stage.other, { disk, stateBytes });
     stage.machine.keyChanges.historyBytes = historyBytes;
     assert.is(stage.members.sample().stateBytes, disk === 'full' ? 1000 : undefined);
-    assert.is(stage.members.isHistoryInTheWay, expected, `${disk} with ${stateBytes} bytes`);
+    assert.is(
+      stage.members.wouldGetRoom(stage.machine.keyChanges.historyBytes),
+      expected,
+      `${disk} with ${stateBytes} bytes`,
+    );
   }
   assert.is(stage.members.joinBytes, 3375);
   for (const [freeableBytes, expected] of [
@@ -85,7 +89,11 @@ test('a leader gives up history only if that brings a full member back', () => {
   ]) {
     Object.assign(stage.other, { isStranded: true, freeableBytes });
     stage.members.sample();
-    assert.is(stage.members.isHistoryInTheWay, expected, `stranded with ${freeableBytes} bytes`);
+    assert.is(
+      stage.members.wouldGetRoom(stage.machine.keyChanges.historyBytes),
+      expected,
+      `stranded with ${freeableBytes} bytes`,
+    );
   }
 });
 

@@ -5,10 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Outcome } from '../../../../src/base/outcome.ts';
 import type { Message } from '../../../../src/raft/messages.ts';
 import type { Entry } from '../../../../src/raft/types.ts';
 import { HistoryGuard } from '../../../../src/replica/health/history-guard.ts';
-import type { Outcome } from '../../../../src/serving/api.ts';
 import {
   type MemberNotes,
   type NotesStore,

@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.ts';
-import { encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import { encodeCommand, isKeepalive } from '../../../../src/state/commands/command-codec.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 const write = encodeCommand({ op: 'registerSession' });
@@ -13,7 +13,7 @@ const write = encodeCommand({ op: 'registerSession' });
 /** A leader that is behind with applying. */
 function busyLeader() {
   const clock = new FakeClock();
-  const queue = new ForwardedQueue(clock, () => true);
+  const queue = new ForwardedQueue(clock, () => true, isKeepalive);
   const begun: string[] = [];
   const add = (name: string, command = write): void =>
     queue.add(command, (error) => begun.push(error === null ? name : `${name} ${error.code}`));

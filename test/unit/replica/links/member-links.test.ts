@@ -9,15 +9,24 @@ import type { Entry, Membership } from '../../../../src/raft/types.ts';
 import type { Requests } from '../../../../src/replica/consensus/requests.ts';
 import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.ts';
 import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.ts';
-import { decodeForward } from '../../../../src/transport/messages/forward-codec.ts';
+import type { Reply } from '../../../../src/state/commands/commands.ts';
+import { reply } from '../../../../src/state/reply-format.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { encodeForward, encodeMessage } from '../../../support/transport/whole-frames.ts';
+import {
+  decodeForward,
+  encodeForward,
+  encodeMessage,
+} from '../../../support/transport/whole-frames.ts';
 
 function linksWith(transport: Partial<MemberLinksDeps['transport']>): MemberLinks {
   const self = { memberId: 1, clusterId: 'c' } as Membership;
   const peers = { maySpeakFor: () => true, isOnThisHost: () => true, peerHandshake: () => self };
-  const queue = new ForwardedQueue(new FakeClock(), () => false);
-  return new MemberLinks(self, { peers, transport, queue } as unknown as MemberLinksDeps);
+  const queue = new ForwardedQueue(
+    new FakeClock(),
+    () => false,
+    () => false,
+  );
+  return new MemberLinks(self, { peers, transport, queue, reply } as unknown as MemberLinksDeps);
 }
 
 test('an entry does not keep all that was read from the socket with it', () => {
@@ -51,7 +60,7 @@ test('a follower learns at once that a reply did not fit the queue', () => {
     },
   });
   const entry = { index: 2, term: 1 };
-  const executeHere: Requests['executeHere'] = (_command, answer) =>
+  const executeHere: Requests<Reply>['executeHere'] = (_command, answer) =>
     answer({ ok: true, value: { kind: 'session', session: 2, ...entry }, entry });
   const frame = encodeForward({ type: 'execute', ref: 5, command: Uint8Array.of(1) });
   links.forwarded('b', frame, { executeHere } as Requests);

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Outcome } from '../../../../src/base/outcome.ts';
 import { Backups, type BackupsDeps } from '../../../../src/replica/snapshots/backups.ts';
-import type { Outcome } from '../../../../src/serving/api.ts';
 import { decodeTransfer } from '../../../../src/transport/messages/transfer-codec.ts';
 import {
   isLastPart,

@@ -6,10 +6,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LeaseId } from '../../../../src/model/lease-id.ts';
 import { leasesPerCommandMax } from '../../../../src/model/limits.ts';
-import { isKeepalive } from '../../../../src/replica/consensus/requests.ts';
 import type { CommandOutcome } from '../../../../src/serving/api.ts';
 import { Keepalives } from '../../../../src/serving/leases/lease-manager.ts';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.ts';
+import {
+  decodeCommand,
+  encodeCommand,
+  isKeepalive,
+} from '../../../../src/state/commands/command-codec.ts';
 import type { Reply } from '../../../../src/state/commands/commands.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 

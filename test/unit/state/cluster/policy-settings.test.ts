@@ -4,11 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { PolicySetting } from '../../../../src/machine/core-commands.ts';
 import {
   policySettingsMax,
   validatePolicySettings,
 } from '../../../../src/machine/policy-settings.ts';
-import type { PolicySetting } from '../../../../src/state/commands/cluster-commands.ts';
 import { Bench, outcome } from '../../../support/state/fixtures.ts';
 import { stateHash } from '../../../support/state/state-hash.ts';
 

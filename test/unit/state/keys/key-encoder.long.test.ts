@@ -13,6 +13,7 @@ import { keyValueOf } from '../../../../src/api/quorate/methods/operations.ts';
 import { Rng } from '../../../../src/base/rng.ts';
 import type { Store } from '../../../../src/base/store.ts';
 import { textBytes } from '../../../../src/base/text/byte-text.ts';
+import type { RowBatch } from '../../../../src/machine/state-machine.ts';
 import type { RangeResult } from '../../../../src/model/data.ts';
 import type { LeaseId } from '../../../../src/model/lease-id.ts';
 import { RangeResponse } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
@@ -25,7 +26,7 @@ import {
   type TransactionParts,
 } from '../../../../src/state/keys/key-transaction.ts';
 import { KeyValues } from '../../../../src/state/keys/key-values.ts';
-import { type RowBatch, Rows } from '../../../../src/state/rows/rows.ts';
+import { Rows } from '../../../../src/state/rows/rows.ts';
 import { openStore } from '../../../../src/storage/store/lmdb-store.ts';
 import { decode, encode, withEncoded } from '../../../../src/wire/protobuf.ts';
 import { sample } from '../../../soak.ts';

@@ -7,17 +7,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { PackedRows } from '../../../../src/base/encoding/packed-rows.ts';
 import { Rng } from '../../../../src/base/rng.ts';
+import { StateRowError } from '../../../../src/machine/row-chunks.ts';
 import { Machine } from '../../../../src/state/machine.ts';
 import { MachineRestoring } from '../../../../src/state/restoring.ts';
 import { Rows } from '../../../../src/state/rows/rows.ts';
 import { StoredRows } from '../../../../src/state/rows/stored-rows.ts';
 import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.ts';
-import type { RowOf } from '../../../../src/state/snapshots/state-rows.ts';
-import {
-  type FrozenState,
-  type StateRow,
-  StateRowError,
-} from '../../../../src/state/snapshots/state-rows.ts';
+import type { FrozenState, RowOf, StateRow } from '../../../../src/state/snapshots/state-rows.ts';
 import { Bench, base, configurationOf, text } from '../../../support/state/fixtures.ts';
 import { put } from '../../../support/state/key-ops.ts';
 import { stateHash } from '../../../support/state/state-hash.ts';

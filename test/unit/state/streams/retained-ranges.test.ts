@@ -5,7 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.ts';
-import { type EntryRange, RetainedRanges } from '../../../../src/state/streams/retained-ranges.ts';
+import type { EntryRange } from '../../../../src/machine/retention.ts';
+import { RetainedRanges } from '../../../../src/state/streams/retained-ranges.ts';
 import { Bench } from '../../../support/state/fixtures.ts';
 
 /** The log in parts of ten entries, up to the last applied. */

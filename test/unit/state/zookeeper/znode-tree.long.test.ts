@@ -6,8 +6,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.ts';
+import { rowsIn } from '../../../../src/base/store-keys.ts';
 import { utf8Text } from '../../../../src/base/text/byte-text.ts';
-import { Rows, rowsIn } from '../../../../src/state/rows/rows.ts';
+import { Rows } from '../../../../src/state/rows/rows.ts';
 import { allTables } from '../../../../src/state/rows/tables.ts';
 import { aclOf, newZnode, totalsOf, type Znode } from '../../../../src/state/zookeeper/znode.ts';
 import { parentOf } from '../../../../src/state/zookeeper/znode-path.ts';

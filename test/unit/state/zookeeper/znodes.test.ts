@@ -6,12 +6,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { containerSetting } from '../../../../src/base/limits.ts';
+import { StateRowError } from '../../../../src/machine/row-chunks.ts';
 import type { LeaseId } from '../../../../src/model/lease-id.ts';
 import { weightOf } from '../../../../src/state/formats.ts';
 import { MachineRestoring } from '../../../../src/state/restoring.ts';
 import type { Rows } from '../../../../src/state/rows/rows.ts';
 import { table } from '../../../../src/state/rows/tables.ts';
-import { type StateRow, StateRowError } from '../../../../src/state/snapshots/state-rows.ts';
+import type { StateRow } from '../../../../src/state/snapshots/state-rows.ts';
 import { allows, permission } from '../../../../src/state/zookeeper/acl.ts';
 import type { Acl } from '../../../../src/state/zookeeper/znode.ts';
 import {

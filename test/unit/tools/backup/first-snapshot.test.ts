@@ -15,7 +15,7 @@ import {
 import { receivedStoreFile } from '../../../../src/server/data-directory/snapshots.ts';
 import type { Machine } from '../../../../src/state/machine.ts';
 import { rowsForNewCluster } from '../../../../src/state/new-cluster.ts';
-import { MachineRestoring } from '../../../../src/state/restoring.ts';
+import { MachineRestoring, machineFactory } from '../../../../src/state/restoring.ts';
 import { Rows } from '../../../../src/state/rows/rows.ts';
 import { table } from '../../../../src/state/rows/tables.ts';
 import type { StateRow } from '../../../../src/state/snapshots/state-rows.ts';
@@ -74,7 +74,7 @@ test('the file of the store has the state of the new cluster, and no old session
   const found = checkpointHeader(store);
   assert.ok(found);
   assert.equal([found.clusterId, found.base.index], ['new', index]);
-  const machine = restoreCheckpoint(found, store);
+  const machine = restoreCheckpoint(machineFactory, found, store);
   assert.is(countRows(machine, table.sessionReplies), 0);
   assert.is(rowsHash(rowsOf(machine)), wanted);
   await new Promise<void>((closed) => store.close(closed));

@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
-import * as proto from '../../../../src/proto/generated/quorate/peer/v1/peer.ts';
+import * as proto from '../../../../src/proto/generated/core/quorate/peer/v1/peer.ts';
 import type { Handshake } from '../../../../src/transport/messages/handshake.ts';
 import {
   decodeHandshake,

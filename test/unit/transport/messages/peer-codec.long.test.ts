@@ -6,13 +6,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesMax } from '../../../../src/base/encoding/address-list.ts';
 import { commandBytesMax } from '../../../../src/base/limits.ts';
-import { Control } from '../../../../src/proto/generated/quorate/peer/v1/peer.ts';
+import { Control } from '../../../../src/proto/generated/core/quorate/peer/v1/peer.ts';
 import {
   controlBytesMax,
   decodeControl,
   encodeControl,
 } from '../../../../src/transport/messages/control-codec.ts';
-import { decodeForward } from '../../../../src/transport/messages/forward-codec.ts';
 import { decodeRequest, encodeRequest } from '../../../../src/transport/messages/operator-codec.ts';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.ts';
 import { peersMax } from '../../../../src/transport/messages/peer-messages.ts';
@@ -20,7 +19,7 @@ import type { LeaderMethod, OperatorRequest } from '../../../../src/wire/operato
 import { encode, type Writable } from '../../../../src/wire/protobuf.ts';
 import { control, forward } from '../../../support/codecs/arbitraries.ts';
 import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.ts';
-import { encodeForward } from '../../../support/transport/whole-frames.ts';
+import { decodeForward, encodeForward } from '../../../support/transport/whole-frames.ts';
 
 codecSuite(test, {
   name: 'forward',

@@ -7,8 +7,9 @@ import * as assert from 'uvu/assert';
 import { BulkRows } from '../../../../../src/addons/etcd/migrate/bulk-rows.ts';
 import { Rng } from '../../../../../src/base/rng.ts';
 import type { RowChanges, StoreError } from '../../../../../src/base/store.ts';
+import { rowsIn } from '../../../../../src/base/store-keys.ts';
 import { MachineImporting } from '../../../../../src/state/importing.ts';
-import { Rows, rowsIn } from '../../../../../src/state/rows/rows.ts';
+import { Rows } from '../../../../../src/state/rows/rows.ts';
 import { allTables } from '../../../../../src/state/rows/tables.ts';
 import { MemoryStore } from '../../../../sim/env/memory-store.ts';
 
