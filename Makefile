@@ -93,7 +93,7 @@ endef
 
 .NOTPARALLEL:
 .PHONY: help run-server cluster kill-leader demo failover-test stale-read-demo test test-long check \
-  check-code check-types check-lint check-proto check-package sim mutants meter lab compat soak soak-report install \
+  test-core check-code check-types check-lint check-proto check-package sim mutants meter lab compat soak soak-report install \
   build program generated fix bench deb executable release audit site site-preview check-workflows clean
 
 help:
@@ -137,13 +137,18 @@ test: program test-packages $(if $(ONLY)$(FAILED),$(for_long)) $(if $(COVERAGE),
 test: ## Run the tests, in two minutes; ONLY=raft/quorum runs those that match
 	@node test/run.ts $(test_flags)
 
+core_tests := core/counter $(addprefix unit/,base/ raft/ wire/ storage/ transport/ replica/ cluster/)
+
+test-core: program test-packages ## Run the short tests of the core: Raft, the log, gossip, membership
+	@node test/run.ts $(call flag,--jobs,$(JOBS)) --except .long. $(core_tests)
+
 test-long: test-packages $(for_long) ## Run the other tests; bin/install-tools.sh installs what they need
 	@node test/run.ts --long $(test_flags)
 
 check: check-code test ## Check types, lint, imports and dead code, and run the tests
 
 check-code: check-types check-lint check-proto
-	$(BIN)/depcruise --config .dependency-cruiser.cjs src
+	$(BIN)/depcruise --config .dependency-cruiser.cjs src test/core
 	$(BIN)/knip
 	$(BIN)/typedoc --options docs/typedoc.json --emit none --logLevel Warn
 
@@ -151,6 +156,7 @@ check-types: install
 	$(TSC) -p tsconfig.json
 	$(TSC) -p docs/examples/tsconfig.json
 	$(TSC) -p src/tsconfig.pure.json
+	$(TSC) -p src/tsconfig.core.json
 
 check-lint: install
 	$(BIN)/biome ci

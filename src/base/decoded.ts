@@ -1,6 +1,6 @@
 /**
  * The type of a decoded protobuf message. The client library's type declarations use this type, so
- * it cannot be in proto/protobuf.ts: that file imports a package that users of the library do not
+ * it cannot be in wire/protobuf.ts: that file imports a package that users of the library do not
  * install.
  */
 

@@ -12,14 +12,14 @@ import type { EntryMeta } from './entry-meta.ts';
 import type { AnyCommand } from './state-machine.ts';
 
 /** The versions of the machine that a program supports. */
-export interface MachineVersions {
+export interface MachineVersions<Command extends AnyCommand = AnyCommand> {
   /** The newest supported version; all earlier ones are supported too. */
   readonly newest: number;
   /** The version that every server supports with which this program connects. A leader activates it
    * without asking the members. */
   readonly common: number;
   /** Returns the version that introduced the command. */
-  neededBy(command: AnyCommand): number;
+  neededBy(command: Command): number;
 }
 
 /** The version of a state before the first `raiseVersion` of its log. It cannot change, because

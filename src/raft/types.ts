@@ -77,7 +77,7 @@ export interface Entry {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** When the entry was proposed, by the cluster's wall clock (replica/leases/cluster-clock.ts), in
+  /** When the entry was proposed, by the cluster's wall clock (cluster/gossip/cluster-clock.ts), in
    * milliseconds since 1970. For people: no decision depends on it. */
   readonly timeMillis: number;
   /** The command's bytes for `command`; empty for the other kinds. */

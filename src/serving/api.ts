@@ -253,7 +253,7 @@ export interface ReplicaApi {
    * `isAuthDue`. */
   isAuthPending(): boolean;
   /** Whether `auth` is that of older data, for which the servers are about to turn authentication
-   * on (consensus/auth-upgrade.ts). */
+   * on (users/auth-upgrade.ts). */
   readonly isAuthDue: boolean;
   /** Calls `changed` when users or roles have changed, also by a snapshot. The call comes before
    * watches and stream subscriptions get anything that was applied later.
@@ -278,7 +278,7 @@ export interface ReplicaApi {
     answer: (outcome: Outcome<StreamState>) => void,
   ): void;
   /** Streams whose names begin with `prefix` and follow `after`, at most `limit` and at most
-   * `streamsListedMax` (base/limits). */
+   * `streamsListedMax` (model/limits). */
   streams(
     page: { readonly prefix: string; readonly after: string; readonly limit: number },
     consistency: Consistency,
@@ -302,7 +302,7 @@ export interface ReplicaApi {
     answer: (outcome: Outcome<LeaseStatus>) => void,
     isWanted?: IsWanted,
   ): void;
-  /** Lease ids above `after` in rising order, at most `leasesPerCommandMax` (base/limits). */
+  /** Lease ids above `after` in rising order, at most `leasesPerCommandMax` (model/limits). */
   leases(
     page: { readonly after: LeaseId; readonly limit: number },
     consistency: Consistency,

@@ -1,5 +1,5 @@
 /**
- * How a front end connects programs to the cluster's messages. cluster/messages implements this.
+ * How a front end connects programs to the cluster's messages. serving/messages implements this.
  */
 
 import type { ErrorInfo } from '../base/errors.ts';

@@ -10,7 +10,7 @@ import type { SessionTag } from '../model/sessions/session-tag.ts';
 /**
  * The effect of a command on disk and memory use. When space runs out, a leader must still accept
  * commands that free some. The leader checks the weight before it appends a command to its log
- * (replica/health/disk-alarm, replica/health/state-quota); what is in the log is always applied.
+ * (replica/health/disk-alarm, serving/quota/state-quota); what is in the log is always applied.
  *  - `frees`: frees space, or is needed to do so: opening a session, or a placeholder that uses up
  *    the sequence number of a rejected command.
  *  - `keeps`: takes no space except its log entry.

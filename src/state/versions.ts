@@ -19,10 +19,10 @@ const newest = 4;
 const common = 3;
 
 /** The versions that this program supports. */
-export const machineVersions: MachineVersions = {
+export const machineVersions: MachineVersions<Command> = {
   newest,
   common,
-  neededBy: (command: Command) => {
+  neededBy: (command) => {
     const { since = firstVersion } = commandFormats[command.op];
     return typeof since === 'number' ? since : since(command as never);
   },

@@ -116,7 +116,7 @@ export class RestoredDirectory {
     if (!mayStart()) return;
     const unmarked = this.#whenSpace((done) => directory.saveMembership(this.#membership, done));
     this.#write(unmarked, () => {
-      const opened = this.#opened as OpenedLog;
+      const opened = this.#opened as OpenedLog<Machine>;
       this.#opened = null;
       log.info(
         { clusterId: this.#membership.clusterId.slice(0, 12) },

@@ -68,7 +68,7 @@ const overloaded: ErrorInfo = {
   retryAfterMillis: 50,
 };
 
-/** No client sees this error: its server sends the writes again, one by one (consensus/combiner.ts). */
+/** No client sees this error: its server sends the writes again, one by one (../combiner.ts). */
 const notAllFit: ErrorInfo = { code: 'STATE_FULL', message: 'a write of the entry does not fit' };
 
 const noBounds: ErrorInfo = {
@@ -135,7 +135,7 @@ export class StateQuota {
     if (this.#bounds === null) return admitted;
     if (command.op === 'shared') return this.#admitAll(command.writes);
     // Authentication needs the user root. If a full state refused it after an upgrade
-    // (consensus/auth-upgrade.ts), no user could log in to delete data.
+    // (users/auth-upgrade.ts), no user could log in to delete data.
     if (command.op === 'changeAuth' && isAboutRoot(command.change)) return admitted;
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
     if (command.op === 'consume' && this.isFull) {

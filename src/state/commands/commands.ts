@@ -43,7 +43,7 @@ export interface Append extends AppendOp {
 export interface WriteOnce {
   readonly op: 'writeOnce';
   readonly tag: SessionTag | null;
-  /** The idempotency key: at most `idempotencyKeyBytesMax` bytes (base/limits). */
+  /** The idempotency key: at most `idempotencyKeyBytesMax` bytes (model/limits). */
   readonly key: Uint8Array;
   /** How long the idempotency key is remembered at least. */
   readonly ttlMillis: number;

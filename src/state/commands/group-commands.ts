@@ -72,7 +72,7 @@ export const groupCommands = {
       /** If true, the stream is trimmed up to the first record that some group has not
        * acknowledged. */
       trims: flag,
-      /** The most records to deliver, and never more than `deliveredAtOnceMax` (base/limits). */
+      /** The most records to deliver, and never more than `deliveredAtOnceMax` (model/limits). */
       limit: u64,
       /** Set by the leader while the cluster's storage quota is reached. The group may then have
        * only `openAtLimitMax` unacknowledged records. @default false */

@@ -90,7 +90,7 @@ export interface AppendConditions {
    * record. Otherwise the append fails with CONFLICT, which reports the actual number. */
   readonly lastOfKey?: number;
   /** A log index at which the stream existed. NOT_FOUND if the stream was deleted since, even if a
-   * new stream has its name (`SameStream` in base/data.ts). */
+   * new stream has its name (`SameStream` in model/data.ts). */
   readonly existedAt?: number;
 }
 
@@ -221,7 +221,7 @@ export interface CompactKeysOp {
 
 /** Makes the store's revision jump far above `revision`, which another store has reached, and
  * compacts all earlier history. No effect if the store is that far already. BAD_REQUEST above
- * `revisionSkippedMax` (base/limits). The reply is `compacted`, with the store's revision. */
+ * `revisionSkippedMax` (model/limits). The reply is `compacted`, with the store's revision. */
 export interface SkipRevisionsOp {
   readonly op: 'skipRevisions';
   readonly revision: number;

@@ -24,7 +24,7 @@ export type LogTime = Readonly<Record<keyof typeof logTime, number>>;
 /** The commands about leases. */
 export const leaseCommands = {
   /** Creates a lease. CONFLICT if its id is in use. TOO_LARGE if `ttlMillis` is above
-   * `leaseTtlMillisMax`, or if there are `leasesMax` leases (base/limits). */
+   * `leaseTtlMillisMax`, or if there are `leasesMax` leases (model/limits). */
   grantLease: {
     code: 20,
     weight: 'adds',
@@ -39,7 +39,7 @@ export const leaseCommands = {
   },
   /** Revokes a lease, and deletes its keys in one revision. LEASE_NOT_FOUND if there is none. */
   revokeLease: { code: 21, weight: 'frees', body: record({ tag: sessionTag, lease: leaseId }) },
-  /** Keepalive: restores the full duration of at most `leasesPerCommandMax` leases (base/limits).
+  /** Keepalive: restores the full duration of at most `leasesPerCommandMax` leases (model/limits).
    * The command belongs to no session, since repeats are harmless. */
   renewLeases: { code: 22, weight: 'keeps', body: record({ leases: leaseIds }) },
   /**

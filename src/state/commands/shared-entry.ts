@@ -100,7 +100,7 @@ const write: Format<SharedWrite> = {
 };
 
 /** The format of the command. A leader weighs each of its writes
- * (replica/health/state-quota.ts). */
+ * (serving/quota/state-quota.ts). */
 export const sharedCommands: CommandFormats<SharedEntry> = {
   shared: {
     code,

@@ -37,7 +37,7 @@ export const baseFormat: Format<LogBase> = {
 
 /** The binary format of a snapshot's header. */
 export const snapshotHeader = record({
-  /** The version of the rules by which the state machine applies entries (state/versions.ts). A
+  /** The version of the rules by which the machine applies entries (machine/versions.ts). A
    * program that does not know this version cannot use the snapshot. */
   version: u32,
   /** The state machine's clock at the snapshot, milliseconds since 1970. */

@@ -404,7 +404,7 @@ function openFile(where: IncomingLocation, path: string, found: Received, done: 
       open(false)(done);
     });
   }
-  wholeFrameBytes(path, { disk, checksum, signal }, location.countingSink, (error, bytes) => {
+  wholeFrameBytes(path, { disk, checksum, signal }, where.countingSink, (error, bytes) => {
     if (error?.code === 'ENOENT') return open(true)(done);
     if (bytes === null) return done(error);
     found.fileOffset = bytes;

@@ -64,7 +64,7 @@ export const memberRecord = v.object({
   memberId: v.nullish(positive, null),
   name,
   version,
-  /** The newest version of the state machine that the server supports (state/versions.ts). */
+  /** The newest version of the state machine that the server supports (machine/versions.ts). */
   machineVersion: positive,
   /** The addresses at which the server can be dialled, `host:port`. */
   addresses,

@@ -1,7 +1,7 @@
 /**
  * Converts between `host:port` (base/encoding/addresses) and libp2p's multiaddrs. Names are
  * resolved at every dial, to IPv4 and IPv6, because a machine may return with another address.
- * Another file decides which addresses are sent to whom (proto/client/remote-view).
+ * Another file decides which addresses are sent to whom (wire/status/remote-view).
  */
 
 import { isIP } from 'node:net';

@@ -7,7 +7,7 @@
  * replaces all of these.
  *
  * The list ends with loopback addresses, which are for this machine alone
- * (proto/client/remote-view.ts).
+ * (wire/status/remote-view.ts).
  */
 
 import { createSocket, type SocketType } from 'node:dgram';

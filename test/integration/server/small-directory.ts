@@ -12,6 +12,7 @@ import { restoreMachine } from '../../../src/replica/consensus/restore.ts';
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
 import type { Command } from '../../../src/state/commands/commands.ts';
 import type { Machine } from '../../../src/state/machine.ts';
+import { machineFactory } from '../../../src/state/restoring.ts';
 import { StateChunks } from '../../../src/state/snapshots/state-codec.ts';
 import { machineVersions } from '../../../src/state/versions.ts';
 import {
@@ -105,7 +106,9 @@ class SmallRun {
     const { recovered } = opened;
     const { newest: newestVersion } = machineVersions;
     const order = { clusterId, recovered, snapshots, newestVersion, log, store: new MemoryStore() };
-    const machine = await promised<Machine>((done) => restoreMachine(order, done));
+    const machine = await promised<Machine>((done) =>
+      restoreMachine({ ...order, machines: machineFactory }, done),
+    );
     return new SmallRun(clusterId, { opened, snapshots, machine });
   }
 

@@ -11,7 +11,8 @@ import { inMacroTask, Scheduler } from './scheduler.ts';
 import { SimProcess } from './sim-process.ts';
 import { SimTransport, type TransportHabits } from './sim-transport.ts';
 
-const faultless: TransportHabits = {
+/** A transport that loses, doubles and delays nothing. */
+export const faultless: TransportHabits = {
   lossPermille: 0,
   doublingPermille: 0,
   delayPermille: 0,

@@ -4,13 +4,15 @@
  * those in transit are lost when the connection breaks.
  */
 
-import type { ClientPath } from '../../../src/api/grpc/methods.ts';
 import { Queue } from '../../../src/base/collections/queue.ts';
 import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
+import type { ClientPath } from '../../../src/transport/port/client-path.ts';
 import type { ClientStream } from '../../../src/transport/transport.ts';
-import { guest } from '../models/auth-model.ts';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.ts';
 import type { Network } from './network.ts';
+
+/** The name of the user whose access changes, and of its role. Its processes begin with it. */
+export const guest = 'guest';
 
 type FramesPacket = Extract<Packet, { kind: 'frames' }>;
 

@@ -11,6 +11,7 @@ import type { Rng } from '../../../src/base/rng.ts';
 import type { MachineVersions } from '../../../src/machine/versions.ts';
 import type { ReplicaApi } from '../../../src/serving/api.ts';
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Command } from '../../../src/state/commands/commands.ts';
 import { machineVersions } from '../../../src/state/versions.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import { upgradesClass } from '../swarm.ts';
@@ -24,7 +25,7 @@ export const newerVersion = olderVersion + 1;
 const pauseMillisMax = 4000;
 
 /** The machine versions of a program in such a world. */
-export function upgradableVersions(newest: number): MachineVersions {
+export function upgradableVersions(newest: number): MachineVersions<Command> {
   return {
     newest,
     common: machineVersions.common,

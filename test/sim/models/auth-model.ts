@@ -7,9 +7,7 @@
 
 import type { Index } from '../../../src/raft/types.ts';
 import type { AuthChange, AuthError } from '../../../src/state/commands/auth-commands.ts';
-
-/** The name of the user whose access changes, and of its role. Its processes begin with it. */
-export const guest = 'guest';
+import { guest } from '../env/sim-client-stream.ts';
 
 /** What the guest has a permission for. */
 export const guarded = ['keys', 'streams', 'znodes'] as const;

@@ -29,7 +29,8 @@ import type {
 } from '../../../src/state/commands/key-commands.ts';
 import type { LeaseCommand } from '../../../src/state/commands/lease-commands.ts';
 import { KeyModel, type ModelChange } from '../../support/state/key-model.ts';
-import { AuthModel, guest } from './auth-model.ts';
+import { guest } from '../env/sim-client-stream.ts';
+import { AuthModel } from './auth-model.ts';
 import { DeadlineModel } from './deadline-model.ts';
 import { GroupModel } from './group-model.ts';
 import { LeaseModel } from './lease-model.ts';

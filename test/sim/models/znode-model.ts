@@ -12,7 +12,8 @@ import type {
   ZnodeWrite,
 } from '../../../src/state/zookeeper/znode-commands.ts';
 import { demand } from '../checkers/violation.ts';
-import { type AuthModel, guest } from './auth-model.ts';
+import { guest } from '../env/sim-client-stream.ts';
+import type { AuthModel } from './auth-model.ts';
 import type { LeaseModel } from './lease-model.ts';
 
 /** One state of a node. */

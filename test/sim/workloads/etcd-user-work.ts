@@ -21,7 +21,7 @@ import { text } from '../../support/state/fixtures.ts';
 import type { Since } from '../checkers/client-checker.ts';
 import type { Failure } from '../checkers/etcd-checker.ts';
 import { demand } from '../checkers/violation.ts';
-import { guest } from '../models/auth-model.ts';
+import { guest } from '../env/sim-client-stream.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { rpcs } from './etcd-translation.ts';
 

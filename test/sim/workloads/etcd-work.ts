@@ -7,7 +7,7 @@
  */
 
 import { HeaderChecker } from '../checkers/etcd-checker.ts';
-import { guest } from '../models/auth-model.ts';
+import { guest } from '../env/sim-client-stream.ts';
 import { etcdClass, usersClass } from '../swarm.ts';
 import type { World } from '../world.ts';
 import { EtcdClient } from './etcd-client.ts';

@@ -21,11 +21,12 @@ import { prefixed } from '../../../src/state/commands/built-commands.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
 import { type Session, ZkClient } from '../../support/zookeeper/zk-client.ts';
 import { demand } from '../checkers/violation.ts';
+import { guest } from '../env/sim-client-stream.ts';
 import { simDialer } from '../env/sim-dialer.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { SimProcess } from '../env/sim-process.ts';
 import { SimSocket } from '../env/sim-socket.ts';
-import { type Guarded, guest } from '../models/auth-model.ts';
+import type { Guarded } from '../models/auth-model.ts';
 import { zooKeeperClass } from '../swarm.ts';
 import type { World } from '../world.ts';
 

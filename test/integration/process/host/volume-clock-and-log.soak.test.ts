@@ -3,7 +3,7 @@
  * jumps, and a log whose reader has died.
  */
 
-// Left to the soak, because storage/directory-lock, replica/leases/cluster-clock and
+// Left to the soak, because storage/directory-lock, cluster/gossip/cluster-clock and
 // server/process/log-output cover the rules.
 // time limit: 300 s
 

@@ -3,7 +3,7 @@
  * hardly notice it.
  */
 
-// Left to the soak, because replica/leases/lease-manager covers the expiry of leases.
+// Left to the soak, because serving/leases/lease-manager covers the expiry of leases.
 // runs alone: it measures times
 // time limit: 300 s
 

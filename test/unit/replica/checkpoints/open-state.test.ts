@@ -5,6 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { openState, type StoreDirectory } from '../../../../src/replica/checkpoints/open-state.ts';
+import { machineFactory } from '../../../../src/state/restoring.ts';
 import { MemoryStore } from '../../../sim/env/memory-store.ts';
 import { FailingStore } from '../../../support/storage/failing-store.ts';
 import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.ts';
@@ -25,7 +26,7 @@ function buildIn(store: MemoryStore): string {
     },
   };
   const sources = { clusterId: 'cluster-1', newestVersion: 1, recovered, snapshots, log };
-  openState({ ...sources, directory }, (error) => {
+  openState({ ...sources, directory, machines: machineFactory }, (error) => {
     outcome = error === null ? 'opened' : `${error.code}: ${error.message}`;
   });
   disk.drain();

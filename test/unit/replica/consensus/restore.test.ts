@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import type { LogBase } from '../../../../src/raft/types.ts';
 import { misfit, restoreMachine } from '../../../../src/replica/consensus/restore.ts';
 import type { Machine } from '../../../../src/state/machine.ts';
+import { machineFactory } from '../../../../src/state/restoring.ts';
 import type { RecoveredLog } from '../../../../src/storage/log/log-store.ts';
 import { MemoryStore } from '../../../sim/env/memory-store.ts';
 import { configurationOf } from '../../../support/state/fixtures.ts';
@@ -29,7 +30,7 @@ function restore(disk: MemoryDisk, at: LogBase, clusterId = 'cluster-1'): Machin
   const store = new MemoryStore();
   let found: Machine | string = 'it never ended';
   const order = { clusterId, recovered, snapshots, store, newestVersion: 1, log };
-  restoreMachine(order, (error, machine) => {
+  restoreMachine({ ...order, machines: machineFactory }, (error, machine) => {
     found = machine ?? String(error?.code);
   });
   disk.drain();

@@ -45,7 +45,7 @@ class Stage {
       execute: (command, answer) => {
         this.commands.push(decodeCommand(command).op);
         this.check.checkAsked();
-        answer({ ok: true, value: { kind: 'stateChecked', index: 1, term: 1 } });
+        answer({ ok: true, value: { kind: 'stateChecked' } });
       },
       differs: (index, majority) => void this.found.push(`${index}: ${majority.join()}`),
     });

@@ -6,10 +6,12 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { WireError } from '../../../../src/base/encoding/wire-error.ts';
+import { serviceFrameBytesMax } from '../../../../src/base/limits.ts';
 import {
   decodeEnvelope,
   type Envelope,
   encodeEnvelope,
+  envelopeBytesMax,
 } from '../../../../src/serving/messages/envelope-codec.ts';
 
 const broadcast = (bytes: number): Envelope => ({
@@ -43,6 +45,10 @@ test('a frame that is cut before its data is malformed', () => {
       (error: unknown) => error instanceof WireError,
     );
   }
+});
+
+test('the largest frame is the one that the transport carries', () => {
+  assert.is(envelopeBytesMax, serviceFrameBytesMax);
 });
 
 test.run();

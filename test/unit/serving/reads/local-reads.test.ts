@@ -7,8 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../../../src/base/errors.ts';
 import type { Consistency } from '../../../../src/proto/client/client-messages.ts';
-import type { Replica } from '../../../../src/replica/replica.ts';
 import { localReads } from '../../../../src/serving/reads/local-reads.ts';
+import type { ServedReplica } from '../../../../src/serving/served-replica.ts';
 import type { RangeOp, TxnOp } from '../../../../src/state/commands/key-commands.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { Bench } from '../../../support/state/fixtures.ts';
@@ -34,7 +34,7 @@ class Stage {
       reads: { within },
       stopped: null,
       isBehindJoin,
-    } as unknown as Replica;
+    } as unknown as ServedReplica;
     this.reads = localReads({
       clock: this.clock,
       serving: () => ({ ok: true, value: replica }),

@@ -9,9 +9,9 @@ import { QuorateError } from '../../../../src/base/errors.ts';
 import { ViewEndedError } from '../../../../src/base/store.ts';
 import { GuardedStore } from '../../../../src/replica/checkpoints/guarded-store.ts';
 import { StateHashing } from '../../../../src/replica/health/state-check.ts';
-import type { Replica } from '../../../../src/replica/replica.ts';
 import { localReads } from '../../../../src/serving/reads/local-reads.ts';
 import { ReadHolds } from '../../../../src/serving/reads/read-holds.ts';
+import type { ServedReplica } from '../../../../src/serving/served-replica.ts';
 import type { RangeOp } from '../../../../src/state/commands/key-commands.ts';
 import { Machine, MachineParts } from '../../../../src/state/machine.ts';
 import { Rows } from '../../../../src/state/rows/rows.ts';
@@ -37,7 +37,7 @@ class Stage {
   constructor(idleMillis = 0) {
     const bench = this.#bench;
     const { machine } = bench;
-    const replica = { machine, holds: this.#holds, stopped: null } as unknown as Replica;
+    const replica = { machine, holds: this.#holds, stopped: null } as unknown as ServedReplica;
     const serving = () => ({ ok: true, value: replica }) as const;
     this.#reads = localReads({ clock: this.#clock, serving });
     for (const key of ['a', 'b', 'c']) bench.put(key, `old ${key}`);

@@ -33,7 +33,7 @@ const base = { index, term: 1, configuration, configurationIndex: index };
 const beginning = { index, term: 1, timeMillis: 5, reason: 'restored', bootstrapMember: 1 };
 
 function machineOf(
-  header: Parameters<typeof restoreCheckpoint>[0],
+  header: Parameters<typeof restoreCheckpoint>[1],
   all: Iterable<StateRow>,
   rows?: Rows,
 ) {

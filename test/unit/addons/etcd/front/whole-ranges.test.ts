@@ -14,8 +14,8 @@ import { replyDropped } from '../../../../../src/api/grpc/methods.ts';
 import type { ErrorInfo } from '../../../../../src/base/errors.ts';
 import { mebibyte } from '../../../../../src/base/text/units.ts';
 import type { KeyResult } from '../../../../../src/model/data.ts';
-import type { Replica } from '../../../../../src/replica/replica.ts';
 import { localReads } from '../../../../../src/serving/reads/local-reads.ts';
+import type { ServedReplica } from '../../../../../src/serving/served-replica.ts';
 import { decodeCommand, encodeCommand } from '../../../../../src/state/commands/command-codec.ts';
 import type { TxnOp } from '../../../../../src/state/commands/key-commands.ts';
 import { machineVersions } from '../../../../../src/state/versions.ts';
@@ -57,7 +57,7 @@ class Server {
   constructor(bench: Bench, responseBytesMax = 1e8) {
     const [{ machine }, { clock }] = [bench, this];
     const within = (_age: number, open: (error: ErrorInfo | null) => void) => open(this.barrier());
-    const value = { machine, reads: { within }, stopped: null } as unknown as Replica;
+    const value = { machine, reads: { within }, stopped: null } as unknown as ServedReplica;
     const reads = localReads({ clock, serving: () => ({ ok: true, value }) });
     const replica = { ...reads, state: machine, revision: machine.revision };
     const execute: EtcdContext['execute'] = (untagged, _call, done, failed) => {
