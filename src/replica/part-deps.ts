@@ -7,6 +7,7 @@ import type { BaseDeps } from '../base/base-deps.ts';
 import type { Outcome } from '../base/outcome.ts';
 import type { AnyReply } from '../machine/state-machine.ts';
 import type { RaftCore } from '../raft/core.ts';
+import type { MemberId } from '../raft/types.ts';
 import type { Driver, Refs } from './consensus/driver.ts';
 
 /** The size and free space of the disk that holds the data directory. */
@@ -14,6 +15,14 @@ export interface DiskSpace {
   readonly totalBytes: number;
   readonly freeBytes: number;
 }
+
+/** Sends a request to another member's handler of that name. It needs no leader. */
+export type AskMember = (
+  member: MemberId,
+  name: string,
+  request: Uint8Array,
+  answer: (outcome: Outcome<Uint8Array>) => void,
+) => void;
 
 interface SharedDeps extends BaseDeps {
   readonly refs: Refs;

@@ -13,7 +13,6 @@ import type { BaseDeps } from '../base/base-deps.ts';
 import type { Format } from '../base/encoding/format.ts';
 import type { ErrorInfo } from '../base/errors.ts';
 import type { Usage } from '../base/metrics/usage.ts';
-import type { Outcome } from '../base/outcome.ts';
 import type { Rng } from '../base/rng.ts';
 import type { ReplyOf, StateMachine } from '../machine/state-machine.ts';
 import type { MachineVersions } from '../machine/versions.ts';
@@ -53,7 +52,7 @@ import { StateCheck, strangeState } from './health/state-check.ts';
 import { ForwardedQueue } from './links/forwarded-queue.ts';
 import { MemberLinks } from './links/member-links.ts';
 import type { Peers } from './links/peers.ts';
-import type { PartDeps } from './part-deps.ts';
+import type { AskMember, PartDeps } from './part-deps.ts';
 import {
   type GossipOfReplica,
   type MembershipChanges,
@@ -94,13 +93,7 @@ export interface ReplicaDeps<
    * @param reason one line.
    */
   readonly distrusted: (reason: string) => void;
-  /** Sends a request of this name to another member. */
-  readonly askMember: (
-    member: MemberId,
-    name: string,
-    request: Uint8Array,
-    answer: (outcome: Outcome<Uint8Array>) => void,
-  ) => void;
+  readonly askMember: AskMember;
   readonly listener: ReplicaListener<Machine>;
   /** Creates the part that changes the members. It is called while the replica is constructed, so
    * it may keep `replica`, but use only its `identity`, `core` and `machine` at once. */

@@ -9,7 +9,7 @@
 import type { ErrorInfo } from '../base/errors.ts';
 import type { Usage } from '../base/metrics/usage.ts';
 import type { Outcome } from '../base/outcome.ts';
-import type { AppliedEntry, Executed } from '../machine/state-machine.ts';
+import type { Executed } from '../machine/state-machine.ts';
 import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../model/data.ts';
 import type { LeaseId } from '../model/lease-id.ts';
 import type {
@@ -36,7 +36,7 @@ import type { BackupAsked } from '../transport/messages/transfer-position.ts';
 import type { OperatorAnswer, OperatorMethod, OperatorRequest } from '../wire/operator-methods.ts';
 import type { ProgramsApi } from './programs.ts';
 
-export type { AppliedEntry, BackupAsked, OperatorAnswer, Outcome };
+export type { BackupAsked, OperatorAnswer, Outcome };
 
 /** The result of a command. */
 export type CommandOutcome = Executed<Reply>;

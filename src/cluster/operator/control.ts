@@ -12,8 +12,8 @@ import type { Tombstone } from '../../machine/core-rows.ts';
 import { type Index, type MemberId, noMember } from '../../raft/types.ts';
 import type { Refs } from '../../replica/consensus/driver.ts';
 import type { Peers } from '../../replica/links/peers.ts';
+import type { AskMember } from '../../replica/part-deps.ts';
 import { stopping } from '../../replica/replica-ports.ts';
-import type { ReplicaApi } from '../../serving/api.ts';
 import {
   controlForRemote,
   decodeControl,
@@ -283,8 +283,8 @@ export class Control {
 
   // ---- requests that each member answers for itself ----
 
-  /** Sends a request to another member, which answers for itself (`ReplicaApi.askMember`). */
-  askMember(...[member, name, request, answer]: Parameters<ReplicaApi['askMember']>): void {
+  /** Sends a request to another member, which answers for itself. */
+  askMember(...[member, name, request, answer]: Parameters<AskMember>): void {
     const fail = (error: ErrorInfo): void => answer({ ok: false, error });
     const peer = this.#deps.peers.peerOf(member);
     if (peer === undefined || this.#stopped) return fail(noLink);

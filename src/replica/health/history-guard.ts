@@ -16,7 +16,6 @@ import {
   type TermStart,
 } from '../../raft/replication/lost-entries.ts';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.ts';
-import type { ReplicaApi } from '../../serving/api.ts';
 import {
   decodeHistory,
   encodeHistory,
@@ -24,9 +23,9 @@ import {
   noNotes,
   termStartsMax,
 } from '../../storage/codecs/notes-codec.ts';
-import type { PartDeps } from '../part-deps.ts';
+import type { AskMember, PartDeps } from '../part-deps.ts';
 
-/** The name of the request for a leader's committed terms (`ReplicaApi.askMember`). */
+/** The name of the request for a leader's committed terms (`AskMember`). */
 export const termStartsRequest = 'termStarts';
 
 /** The shortest time between two writes of the notes, milliseconds. Each costs two syncs. */
@@ -35,7 +34,8 @@ const noteEveryMillis = 1000;
 /** The pause before a leader that could not tell its terms is asked again, milliseconds. */
 const askAgainMillis = 200;
 
-export interface HistoryGuardDeps extends PartDeps<'clock'>, Pick<ReplicaApi, 'askMember'> {
+export interface HistoryGuardDeps extends PartDeps<'clock'> {
+  readonly askMember: AskMember;
   readonly self: MemberId;
   readonly core: Pick<RaftCore, 'term' | 'leader' | 'lastIndex' | 'termAt'>;
   readonly durableTerm: () => Term;
