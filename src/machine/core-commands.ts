@@ -1,6 +1,6 @@
 /**
- * The commands that the core proposes, and their replies. Every state machine has them among its own.
- * Their numbers are stored in logs, so they never change.
+ * The commands that the core proposes, and their replies. Every state machine has them among its
+ * own. Their numbers are stored in logs, so they never change.
  */
 
 import {

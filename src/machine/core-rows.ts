@@ -1,6 +1,6 @@
 /**
- * The rows in which a snapshot has the core's own state: the operator's policy, and the directory of
- * members. Every state machine has them among its own rows.
+ * The rows in which a snapshot has the core's own state: the operator's policy, and the directory
+ * of members. Every state machine has them among its own rows.
  */
 
 import {

@@ -1,7 +1,7 @@
 /**
  * How a state machine names the log entries that it still needs. A machine may leave bulky data in
- * the entry that brought it, and keep only its place. Such data is called a record. Compaction keeps
- * the entries with records, and a snapshot carries them beside its rows.
+ * the entry that brought it, and keep only its place. Such data is called a record. Compaction
+ * keeps the entries with records, and a snapshot carries them beside its rows.
  *
  * Invariant: an entry without a needed record never has one again.
  */

@@ -2,8 +2,8 @@
  * Versions of the state machine, which define how log entries are applied. Every server reports the
  * newest version that it supports. When all members support a new version, the leader activates
  * that version by a log entry (version-outlook.ts). Only then are its commands accepted
- * (replica/consensus/version-gate.ts). So an older server never gets an entry that it does not know;
- * if such an entry arrives anyway, the server stops instead of applying it.
+ * (replica/consensus/version-gate.ts). So an older server never gets an entry that it does not
+ * know; if such an entry arrives anyway, the server stops instead of applying it.
  * Source: docs/adr/0011.
  */
 

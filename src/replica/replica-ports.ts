@@ -1,6 +1,6 @@
 /**
- * The two sides of the border between a replica and its cluster: what the parts in `cluster` may use
- * of a replica, and what a replica uses of them.
+ * The two sides of the border between a replica and its cluster: what the parts in `cluster` may
+ * use of a replica, and what a replica uses of them.
  */
 
 import type { ErrorInfo } from '../base/errors.ts';

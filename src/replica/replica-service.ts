@@ -50,7 +50,7 @@ export interface ReplicaService<Reply extends AnyReply = AnyReply> {
   outages(): readonly Finding[];
 }
 
-/** An alarm's kind, a few words for it, and the line that says what to do; null: it is not raised. */
+/** An alarm's kind, its summary, and the line that says what to do; null: it is not raised. */
 export type Alarm = readonly [kind: string, summary: string, line: string | null];
 
 /** The service of a replica that has none. */

@@ -1,6 +1,6 @@
 /**
- * How the service above the core takes part in a node. The service outlasts the node's replicas, and
- * is there before the server is in a cluster. A node also runs without one.
+ * How the service above the core takes part in a node. The service outlasts the node's replicas,
+ * and is there before the server is in a cluster. A node also runs without one.
  */
 
 import type { StateMachine } from '../../machine/state-machine.ts';

@@ -10,7 +10,7 @@ import {
   settingsBytesMax,
   zoneBytesMax,
 } from '../../base/encoding/text-limits.ts';
-import type { MemberRecord as WireRecord } from '../../proto/generated/core/quorate/peer/v1/peer.ts';
+import type * as proto from '../../proto/generated/core/quorate/peer/v1/peer.ts';
 import { addresses, hexId, name, peerId, version } from '../../wire/rare-messages.ts';
 import { diskFitnesses, problems } from '../../wire/status/problems.ts';
 import { type Tags, whyNoTags } from '../../wire/status/tags.ts';
@@ -137,7 +137,7 @@ export const memberRecord = v.object({
   tags: v.optional(v.custom<Tags>((tags) => whyNoTags(tags as Tags) === null, 'are not valid')),
   /** True in the last record before a normal exit. */
   leaving: v.boolean(),
-} satisfies Record<keyof WireRecord, unknown>);
+} satisfies Record<keyof proto.MemberRecord, unknown>);
 
 /** What a server reports about itself to all others, by gossip. */
 export type MemberRecord = Readonly<v.InferOutput<typeof memberRecord>>;

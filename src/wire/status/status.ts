@@ -1,6 +1,7 @@
 /**
- * What a server reports about its cluster, as plain data. The types extend messages of quorate.proto,
- * which describes their fields. They add what a schema cannot say, such as the values of a string.
+ * What a server reports about its cluster, as plain data. The types extend messages of
+ * quorate.proto, which describes their fields. They add what a schema cannot say, such as the
+ * values of a string.
  */
 
 import type { Decoded } from '../../base/decoded.ts';
