@@ -9,6 +9,7 @@
 import { oneLine } from '../../base/text/one-line.ts';
 import { decodeValue } from '../../client/support/structured.ts';
 import type { Activation } from './activation.ts';
+import { tooLate } from './busy.ts';
 import type { EntityContext } from './entity-shapes.ts';
 import { holds } from './hold.ts';
 import type { NestedTask } from './nested.ts';
@@ -106,7 +107,8 @@ export class CallTask implements OutermostTask, NestedTask {
   }
 
   async check({ gate }: Scene): Promise<Outcome | null> {
-    if (!this.#mayBegin) return notHere;
+    const early = this.#refusal();
+    if (early !== null) return early;
     if (this.#mustSearch) {
       await gate.drained();
       const found = await this.search();
@@ -114,7 +116,8 @@ export class CallTask implements OutermostTask, NestedTask {
     }
     const known = this.#caller.outcomes?.find(([number]) => number === this.number);
     if (known !== undefined) return known[1];
-    if (!this.#mayBegin) return notHere;
+    const late = this.#refusal();
+    if (late !== null) return late;
     const { deps, subject } = this.#caller.entity;
     if (!deps.definition.methods.has(this.method)) {
       deps.meters.lacked();
@@ -169,13 +172,15 @@ export class CallTask implements OutermostTask, NestedTask {
     return this.isKeyed || (request.transaction?.mayBeRepeat ?? true);
   }
 
-  /** A moving shard still serves its holders, and the calls that a moving shard waits for.
-   * Otherwise an entity that calls its neighbour would keep both from moving. */
-  get #mayBegin(): boolean {
+  /** Why the method may not begin; null: it may. A moving shard still serves its holders, and the
+   * calls that a moving shard waits for. Otherwise an entity that calls its neighbour would keep
+   * both from moving. */
+  #refusal(): Outcome | null {
     const { entity, request, isClosed } = this.#caller;
     const { shard, deps } = entity;
-    if (isClosed || this.wanted === null || shard.lock.remainingMillis === 0) return false;
-    if (deps.core.clock.monotonicMillis() > this.wanted.notAfter) return false;
-    return shard.isOpen || holds.has(entity) || request.waiting.includes(moving);
+    if (shard.lock.remainingMillis === 0) return notHere;
+    if (isClosed || this.wanted === null) return tooLate;
+    if (deps.core.clock.monotonicMillis() > this.wanted.notAfter) return tooLate;
+    return shard.isOpen || holds.has(entity) || request.waiting.includes(moving) ? null : notHere;
   }
 }

@@ -10,12 +10,13 @@ import type { Timer } from '../../base/clock.ts';
 import type { Failure } from '../../client/fleet/handlers.ts';
 import { encodeValue } from '../../client/support/structured.ts';
 import type { Activation } from './activation.ts';
+import { lateOutcome } from './busy.ts';
 import { type Caller, CallTask } from './call-task.ts';
 import { breakCycle } from './deadlocks.ts';
 import { outcomeOfRead } from './errors.ts';
 import { runNested } from './nested.ts';
 import { transact } from './outermost.ts';
-import { type Call, notHere, type Outcome, type Request, windowMillisMax } from './protocol.ts';
+import { again, type Call, type Outcome, type Request, windowMillisMax } from './protocol.ts';
 import type { Numbered } from './remembered.ts';
 
 /** No further call begins while a caller's unanswered outcomes have this size, bytes. With the
@@ -24,6 +25,10 @@ const unansweredBytesMax = 16 * 1024;
 
 /** How long outcomes wait for those of the caller's later calls, milliseconds. */
 const gatherMillis = 5;
+
+const replaced = again('a later attempt has replaced this one');
+const behindOutcomes = again('the results of earlier calls are still on their way');
+const behindRepeat = again('an earlier call of this caller must be repeated first');
 
 /** Gets the outcomes of a request's first calls. */
 export type Answer = (outcomes: readonly Outcome[]) => void;
@@ -68,7 +73,7 @@ export class CallerQueue implements Caller {
 
   /** Takes an attempt, which replaces the one before it. */
   take(request: Request, answer: Answer): void {
-    this.#reply([notHere]);
+    this.#reply([replaced]);
     this.request = request;
     this.#answer = answer;
     this.outcomes &&= this.outcomes.filter(([number]) => number >= request.call);
@@ -106,7 +111,8 @@ export class CallerQueue implements Caller {
     for (let task = this.#next(); task !== undefined; task = this.#next()) {
       this.#current = task;
       this.#reached = task.number;
-      if (bytesOf(this.outcomes ?? [], task.number) > unansweredBytesMax) this.#end(task, notHere);
+      const unansweredBytes = bytesOf(this.outcomes ?? [], task.number);
+      if (unansweredBytes > unansweredBytesMax) this.#end(task, behindOutcomes);
       else if (this.request.transaction === undefined) await this.#runOutermost(task);
       else this.#end(task, await runNested(entity, task));
     }
@@ -123,7 +129,7 @@ export class CallerQueue implements Caller {
     const { outcome, confirmed } = await transact(this.entity, task);
     const isFinal = 'result' in outcome || 'failed' in outcome;
     // The caller may repeat a call whose method this program lacks, until a deploy brings it.
-    if (!isFinal || ('failed' in outcome && !task.hasBegun)) this.#close(task);
+    if (!isFinal || ('failed' in outcome && !task.hasBegun)) this.#close({ ended: task });
     const isKnown = this.outcomes?.some(([number]) => number === task.number);
     if (isFinal && !isKnown) this.outcomes?.push([task.number, outcome]);
     void confirmed.then((final) => {
@@ -152,14 +158,14 @@ export class CallerQueue implements Caller {
     this.#replyIfDue();
   }
 
-  /** @param ended a call that gets an outcome of its own */
-  #close(ended?: CallTask): void {
+  /** Gives `why` to the calls that have not begun. `ended` gets an outcome of its own. */
+  #close({ ended, why = behindRepeat }: { ended?: CallTask; why?: Outcome } = {}): void {
     if (this.isClosed) return;
     this.isClosed = true;
     for (const task of this.#tasks) {
       const isWaiting = task === this.#current && task !== ended && !task.hasBegun;
       if (!isWaiting && task.number <= this.#reached) continue;
-      task.outcome ??= notHere;
+      task.outcome ??= why;
       task.wanted = null;
     }
     this.#replyIfDue();
@@ -173,8 +179,10 @@ export class CallerQueue implements Caller {
     this.#lateTimer?.cancel();
     const leftMillis = this.request.notAfter - clock.monotonicMillis();
     this.#lateTimer = clock.after(leftMillis + 1, () => {
-      if (this.#current === null || this.#current.hasBegun) return;
-      this.#close();
+      const current = this.#current;
+      // The method that hangs may be an earlier call of this caller, which has given that up.
+      if (current === null || (current.hasBegun && current.number >= this.request.call)) return;
+      this.#close({ why: lateOutcome(this.entity, this.request) });
       this.request = { ...this.request, argument: new Uint8Array(), more: [] };
     });
   }

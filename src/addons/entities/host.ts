@@ -12,6 +12,7 @@ import { isTemporary } from '../../client/calls/holding-loop.ts';
 import { until } from '../../client/support/abort.ts';
 import type { ShardHandler } from '../shards/shard-shapes.ts';
 import { retryMillis } from './agenda.ts';
+import { lateOutcome } from './busy.ts';
 import { HeldArguments } from './held-arguments.ts';
 import type { HostDeps } from './host-deps.ts';
 import { limitedTo, offTopic } from './method-topics.ts';
@@ -122,8 +123,9 @@ export class Host {
     const { id, token, host, notAfter } = given;
     const owner = this.#shards.get(this.#shardOf(id));
     const isInTime = host === this.#id && this.#deps.core.clock.monotonicMillis() <= notAfter;
-    if (owner?.shard.lock.token !== token || !isInTime || !this.#isLatest(given)) {
-      return Promise.resolve([notHere]);
+    if (owner?.shard.lock.token !== token) return Promise.resolve([notHere]);
+    if (!isInTime || !this.#isLatest(given)) {
+      return Promise.resolve([lateOutcome(owner.residents.get(id)?.entity, given)]);
     }
     return this.#arguments.serve(given, (whole) => {
       return new Promise((answer) => owner.call(whole, user, answer));

@@ -13,13 +13,15 @@ import { bytesOf, type Change } from './changes.ts';
 import { outcomeOfRead } from './errors.ts';
 import { Hold, holds } from './hold.ts';
 import { mayNotHold } from './method-topics.ts';
-import { notHere, type Outcome, type Part, type Transaction } from './protocol.ts';
+import { again, type Outcome, type Part, type Transaction } from './protocol.ts';
 import type { Result } from './result-leases.ts';
 import type { Run, Scene, Task } from './run.ts';
 
 /** Most steps of a nested call and of its calls. Each request names the last step of each entity,
  * so the cost grows with the square of this number. */
 const stepsMax = 1000;
+
+const orphaned = again('its transaction is over');
 
 /** A call within a transaction. */
 export interface NestedTask extends Task {
@@ -42,15 +44,15 @@ export interface NestedTask extends Task {
 /** Runs a nested call. Never rejects. */
 export async function runNested(entity: Activation, task: NestedTask): Promise<Outcome> {
   using _ = entity.keep();
-  let outcome = notHere;
+  let parts: readonly Part[] = [];
   try {
-    const { isConfirmed, ...ran } = await runLocked(entity, task);
-    outcome = ran.outcome;
+    const { isConfirmed, outcome } = await runLocked(entity, task);
+    parts = outcome.parts ?? [];
     // The next task need not wait for this read.
     if (!isConfirmed) await entity.shard.store.commit([]);
     return outcome;
   } catch (error) {
-    return { ...outcomeOfRead(error, entity, false), parts: outcome.parts ?? [] };
+    return { ...outcomeOfRead(error, entity, false), parts };
   }
 }
 
@@ -105,7 +107,7 @@ async function finish(
     entity.unload();
     return withoutStep(run, task, outcome);
   }
-  let refused = notHere;
+  let refused = orphaned;
   try {
     if (task.isLimited) throw mayNotHold(run);
     assertFits(run, changes, outcome.result);
@@ -124,7 +126,7 @@ async function finish(
   } catch (error) {
     const isFinal = task.isLimited || hasCode(error, 'TOO_LARGE') || hasCode(error, 'STATE_FULL');
     const { code, message } = error as QuorateError;
-    if (isFinal) refused = { failed: { code, message } };
+    refused = isFinal ? { failed: { code, message } } : again(message);
   }
   run.draft.undo();
   branch?.undo();

@@ -11,7 +11,7 @@ import type { Failure } from '../../client/fleet/handlers.ts';
 import { AbortWatch, abortReason } from '../../client/support/abort.ts';
 import type { entityTakes } from './arguments.ts';
 import type { Branch } from './branch.ts';
-import { type Held, keyMark, type Outcome } from './protocol.ts';
+import { busyMark, type Held, keyMark, type Outcome } from './protocol.ts';
 import type { CallName, Run } from './run.ts';
 import type { Carrier } from './traces.ts';
 import { Trail } from './trail.ts';
@@ -119,7 +119,9 @@ export class OpenCall {
 
   /** Fails the call with the reason why it has no outcome. */
   giveUp(): void {
-    if (this.sentTo !== null) this.trouble = unanswered;
+    // A busy entity says so just before the time is over, and the repeat may still be on its way.
+    const isBusy = this.trouble.message.startsWith(busyMark);
+    if (this.sentTo !== null && !isBusy) this.trouble = unanswered;
     const { code, message } = this.trouble;
     const nothing = `the call of ${this.#subject()} did nothing: ${message}`;
     this.#stop(
@@ -178,4 +180,7 @@ export class OpenCall {
 }
 
 /** The trouble of an attempt that has had no reply. */
-export const unanswered: Failure = { code: 'TIMEOUT', message: 'its owner has not answered' };
+export const unanswered: Failure = {
+  code: 'TIMEOUT',
+  message: 'its owner has not answered; see "quorate entities show"',
+};

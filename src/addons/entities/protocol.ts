@@ -174,10 +174,16 @@ export type Reply = Outcome & {
   readonly more?: readonly Outcome[];
 };
 
-/** The outcome of an attempt that did nothing, because it came to the wrong owner or too late. */
-export const notHere: Outcome = {
-  again: { code: 'UNREACHABLE', message: 'the owner of the entity is changing' },
-};
+/** The outcome of an attempt that did nothing. A caller whose time ends gets this reason. */
+export function again(message: string): Outcome {
+  return { again: { code: 'UNREACHABLE', message } };
+}
+
+/** The outcome of an attempt at a host that does not own the shard, or is giving it up. */
+export const notHere = again('the owner of the entity is changing');
+
+/** Begins the reason of an attempt that has waited for its entity in vain. */
+export const busyMark = 'the entity is busy';
 
 /** The outcome of a question about a call that the host does not work on. */
 export const needsArgument = {

@@ -1,0 +1,72 @@
+/**
+ * What a caller learns when its call has waited for a busy entity in vain. In virtual time.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { namesOf } from '../../../../src/addons/entities/names.ts';
+import type { Request } from '../../../../src/addons/entities/protocol.ts';
+import { counters, type Script } from './counters.ts';
+
+const hang = () => new Promise(() => {});
+const ignore = () => {};
+
+test('a call behind a hung method learns of that method, whatever its time limit', async () => {
+  const { stage, clock, x, a, fails } = await counters({ hang }, { runMillisMax: 3_600_000 });
+  a.all.get('x').run('hang').catch(ignore);
+  await clock.elapse(100);
+  for (const millis of [1, 7, 40]) {
+    stage.way = () => ({ thereMillis: millis, backMillis: millis });
+    for (const timeoutMillis of [900, 5000, 30_000]) {
+      const { message } = await fails(x.add(1, { timeoutMillis }));
+      assert.match(message, /is busy: the method "run" has run for .*"quorate entities show"/);
+    }
+  }
+});
+
+test('so does a call behind one that its own caller has given up', async () => {
+  let end = ignore;
+  const slow = () => new Promise<void>((done) => (end = done));
+  const { clock, x, fails } = await counters({ slow });
+  assert.match((await fails(x.run('slow'))).message, 'its owner has not answered');
+  assert.match((await fails(x.add(1))).message, 'is busy: the method "run" has run for');
+  const later = x.add(10);
+  await clock.elapse(100);
+  end();
+  assert.equal([await clock.until(later), await clock.until(x.read())], [10, 10]);
+});
+
+test('a caller that may call only some methods learns no other', async () => {
+  const { clock, x, a, fails } = await counters({ hang });
+  a.all.get('x').run('hang').catch(ignore);
+  await clock.elapse(100);
+  const { topic } = namesOf('counters');
+  const handler = a.handlers.get(topic);
+  a.handlers.set(topic, (data, ...rest) =>
+    handler?.({ ...(data as Request), isLimited: true }, ...rest),
+  );
+  assert.match((await fails(x.add(1))).message, '(the entity is busy; see');
+});
+
+test('a hold lasts while nobody waits, and else ends just after the first call has failed', async () => {
+  let runs = 0;
+  const outer: Script = async (_, __, all) => {
+    await Promise.all([all.get('wanted').add(1), all.get('alone').add(1)]);
+    if (++runs === 1) await sleep(70_000);
+  };
+  const { clock, client, x, all, sleep, fails } = await counters({ outer });
+  const result = x.run('outer', { timeoutMillis: 100_000 });
+  await clock.elapse(100);
+  const { code, message } = await fails(all.get('wanted').add(10));
+  assert.is(code, 'TIMEOUT');
+  assert.match(message, /is busy: another entity's transaction has held it for 30 s; see/);
+  assert.is(await clock.until(all.get('wanted').add(10), 3500), 10);
+  await clock.elapse(30_000);
+  const { activity } = await clock.until(client.showEntity('counters', 'alone'));
+  assert.ok((activity?.heldMillis ?? 0) > 60_000);
+  assert.is(runs, 1);
+  await clock.until(result);
+  assert.equal([runs, await clock.until(all.get('wanted').read())], [2, 11]);
+});
+
+test.run();
