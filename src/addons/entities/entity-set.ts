@@ -78,7 +78,9 @@ export class EntitySet implements Entities<EntityMethods> {
       count: shardCount,
       value: core.name ?? '',
       ttlMillis: definition?.ttlMillis,
-      onError: (error) => report(error),
+      // The error that ends the shards comes here. A caller learns of a refusal by its calls, but
+      // a host may never make one.
+      onError: (error) => (definition === undefined ? report : warn)(error),
     });
     const unreachableMillis = () => core.program.unreachableMillis;
     const hosting = { handler: this.#host?.own, unreachableMillis };

@@ -5,11 +5,12 @@
 
 import { hash } from 'node:crypto';
 import { QuorateError } from '../../base/errors.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
 import { runWhileHolding } from '../../client/calls/holding-loop.ts';
 import type { Lease } from '../../client/calls/lease.ts';
 import { FirstAbort, until } from '../../client/support/abort.ts';
 import { Changes } from '../../client/support/changes.ts';
-import { type FleetDeps, reporter } from '../../client/support/fleet.ts';
+import { type FleetDeps, namingGrant, reporter } from '../../client/support/fleet.ts';
 import type { CallOptions, Data } from '../../client/types/calls.ts';
 import { shardKeysOf } from '../../proto/client/shard-keys.ts';
 import { shardsTakes, type takes } from './arguments.ts';
@@ -149,11 +150,15 @@ export class ShardSet implements Shards {
   };
 
   async #run(): Promise<void> {
+    const { name, handler } = this.#settings;
+    const grant = `${handler === undefined ? 'read' : 'readwrite'} ${shellWord(name)} --on shards`;
+    const fail = (error: unknown) =>
+      this.fail(namingGrant(error, `use the shards "${name}"`, grant));
     try {
-      void this.#follow().catch(this.fail);
+      void this.#follow().catch(fail);
       await this.#takePart();
     } catch (error) {
-      this.fail(error);
+      fail(error);
     }
     await this.stop();
     this.#stop.stop();

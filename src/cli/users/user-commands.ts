@@ -178,7 +178,9 @@ const role = command({
         const all = rangesOf(names, given.methods).map((range) => ({ access, ...range }) as const);
         for (const permission of all) {
           const error = validateAccess(permission);
-          if (error !== null) throw new UsageError(error);
+          const lacksKind = ['call', 'host'].includes(access) && names.on !== 'entities';
+          if (error !== null)
+            throw new UsageError(lacksKind ? `${error}: add --on entities` : error);
         }
         const grants = all.map((permission) => ({ role, permission }));
         await change(

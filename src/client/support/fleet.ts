@@ -3,6 +3,7 @@
  * on the client's other calls, and tell the program of their errors.
  */
 
+import { hasCode, QuorateError } from '../../base/errors.ts';
 import type { KeyCalls } from '../calls/key-calls.ts';
 import type { LeaseCalls } from '../calls/lease-calls.ts';
 import type { StreamCalls } from '../calls/stream-calls.ts';
@@ -18,6 +19,14 @@ export interface FleetDeps {
   readonly closing: AbortSignal;
   /** Returns a signal that is aborted when the client next moves to another cluster. */
   readonly cluster: () => AbortSignal;
+}
+
+/** Replaces a server's refusal of some keys by one that has the command for the missing grant.
+ * Other errors stay as they are. @param grant what follows the role in that command */
+export function namingGrant(error: unknown, forbidden: string, grant: string): unknown {
+  if (!hasCode(error, 'PERMISSION_DENIED') || !error.message.startsWith('no role')) return error;
+  const advice = `to allow it, run: quorate role grant ROLE ${grant}`;
+  return new QuorateError(error.code, `no role of this user may ${forbidden}; ${advice}`);
 }
 
 /** Where the errors of a set of shards or a machine go. */

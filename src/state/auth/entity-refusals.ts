@@ -4,6 +4,7 @@
  */
 
 import { printable } from '../../base/text/one-line.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
 import { decodeUtf8 } from '../../base/text/utf8.ts';
 import { inSet, methodOfSend, methodOfTopic, operatorMark } from '../../model/entity-names.ts';
 import type { Access, AuthState, User } from '../commands/auth-commands.ts';
@@ -66,9 +67,4 @@ function lackOf(missing: Access, isHost: () => boolean): Lack | null {
   if (space === 'topics') return { set, access: 'call', method: methodOfTopic(rest) };
   const method = isHost() ? methodOfSend(rest) : null;
   return method === null ? { set, access: 'host' } : { set, access: 'call', method };
-}
-
-/** Quotes a word, so that a shell takes no part of a name for a command. */
-function shellWord(word: string): string {
-  return /^[\w./:@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

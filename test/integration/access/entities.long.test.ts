@@ -52,7 +52,7 @@ async function userWith(stage: Stage, user: string, ...grants: string[]): Promis
 }
 
 /** Runs the commands that a refusal ends with. */
-async function paste(stage: Stage, { message }: QuorateError): Promise<void> {
+async function paste(stage: Stage, { message }: { readonly message: string }): Promise<void> {
   const line = /run: (quorate [^;]+)/.exec(message)?.[1];
   assert.ok(line, message);
   for (const one of line.split(' && ')) {
@@ -284,6 +284,32 @@ test('the refusal of a user without a role has all the commands that it needs', 
     assert.is(await accountsOf(app).get('ann').balance(), 0);
   }));
 
+test('a program that may not host or take part reports that, although nothing awaits it', () =>
+  withStage({}, async (stage) => {
+    const others = [[], ['call accounts --on entities', 'read rooms --on shards']];
+    for (const [number, grants] of others.entries()) {
+      await using shop = await userWith(stage, `shop${number}`, 'host a --on entities', ...grants);
+      const errors: string[] = [];
+      const onError = (error: unknown) => void errors.push((error as Error).message);
+      shop.entities('accounts', { ...hosting, methods, onError });
+      shop.shards('rooms', { count: 2, onError }, () => {});
+      await eventually('both refusals', () => errors.length >= 2);
+      const [ofShards = '', ofEntities = '', ...more] = errors.sort();
+      assert.match(ofShards, /run: quorate role grant ROLE readwrite rooms --on shards$/);
+      assert.match(ofEntities, /host.* run: quorate role grant shop\d \w+ accounts --on entities$/);
+      assert.equal(more, []);
+    }
+  }));
+
+test('the list of sets names the grant that it needs', () =>
+  withStage({}, async (stage) => {
+    await using bank = await userWith(stage, 'bank', 'host accounts --on entities');
+    await hostAccounts(bank);
+    const { message } = await assertDenied(bank.entitySets(), 'ROLE host --all --on entities');
+    await paste(stage, { message: message.replace('ROLE', 'bank') });
+    assert.is((await bank.entitySets())[0]?.name, 'accounts');
+  }));
+
 test('the command lists and revokes these permissions, and refuses those that mean nothing', () =>
   withStage({}, async (stage) => {
     await stage.addUser('app', []);
@@ -303,7 +329,7 @@ test('the command lists and revokes these permissions, and refuses those that me
     await command(stage, 'role revoke app orders --on entities');
     for (const [rest, error] of [
       ['read orders --on entities', 'grant call or host'],
-      ['call orders', 'call is only for entities'],
+      ['call orders', 'call is only for entities: add --on entities'],
       ['host orders --on entities --methods a', 'a host runs all methods'],
       ['call orders --on entities --methods a,', 'one line of text'],
       ['call orders//a --on entities', 'has no //'],

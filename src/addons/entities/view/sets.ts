@@ -3,6 +3,7 @@
  * one page of keys for each set, and counts the rest.
  */
 
+import { namingGrant } from '../../../client/support/fleet.ts';
 import { entitiesPrefix } from '../../../model/entity-names.ts';
 import { shardsPrefix } from '../../../proto/client/shard-keys.ts';
 import type { EntitySetSummary } from '../entity-view-shapes.ts';
@@ -13,9 +14,14 @@ import { Hosts, type Look } from './hosts.ts';
 /** All sets, sorted by name. */
 export async function readSets(look: Look): Promise<EntitySetSummary[]> {
   const found = new Set<string>();
-  for (const prefix of [entitiesPrefix, shardsPrefix + entitiesPrefix]) {
-    const groups = groupsOfKeys(look, { base: prefix, from: prefix, prefix, separator: '//' });
-    for await (const name of groups) found.add(name);
+  try {
+    for (const prefix of [entitiesPrefix, shardsPrefix + entitiesPrefix]) {
+      const groups = groupsOfKeys(look, { base: prefix, from: prefix, prefix, separator: '//' });
+      for await (const name of groups) found.add(name);
+    }
+  } catch (error) {
+    const forbidden = 'list the sets of entities (a host may still list and show its own entities)';
+    throw namingGrant(error, forbidden, 'host --all --on entities');
   }
   return Promise.all([...found].sort().map((name) => summaryOf(look, name)));
 }
