@@ -88,6 +88,7 @@ export class EntityCalls {
    * It needs no host.
    * @param set the name of the set
    * @param options a `prefix` of the ids, the page, and whether only `stuck` entities are wanted
+   * @throws NOT_FOUND if the set has neither a host nor a key. So do the calls about one entity.
    * @example
    * const { entities } = await client.listEntities('orders', { stuck: true });
    * for (const { id, problems } of entities) console.log(id, problems);

@@ -72,7 +72,10 @@ test('the drill: an order hangs, an alarm throws, and a send names no method', (
     assert.is(await quorate('reload orders 23'), 'unloaded');
     assert.is(await quorate('delete orders 17'), 'the entity had nothing to delete');
     assert.is(await quorate('list orders --stuck'), 'no stuck entity was found');
-    assert.match(await quorate('list ordrs --stuck'), 'error: there is no set "ordrs"');
+    for (const line of ['list ordrs --stuck', 'show ordrs 1', 'ring ordrs 1', 'delete ordrs 1']) {
+      assert.match(await quorate(line), 'error: there is no set "ordrs"');
+    }
+    assert.match(await quorate('show orders nosuch'), 'nothing is stored under this id');
 
     await orders.close();
     assert.match(await quorate(''), /^orders 1 0 0 256 none runs$/m);

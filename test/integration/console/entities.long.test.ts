@@ -61,6 +61,13 @@ visit('a set leads to its entities, by prefix and in pages', async ({ lacks, ope
   await sees(String(shop.name));
 });
 
+visit('a mistyped set or id is named as such', async ({ open, sees }) => {
+  await open('fleet?set=orders&id=nosuch');
+  await sees('Nothing is stored under this id');
+  await open('fleet?set=nope&id=bob');
+  await sees(/here is no set "nope"/);
+});
+
 visit('Top names the slow program, and its slowest method', async ({ open, row }) => {
   await orders.get('100').pack();
   await open('top');

@@ -197,11 +197,13 @@ function Sends({ sends, sendCount }: Entity): VNode | null {
 }
 
 function Storage({ set, id, entity }: Place & { readonly entity: Entity }): VNode {
-  const { storage, valueCount } = entity;
+  const { storage, valueCount, alarm, sendCount, damagedKeys } = entity;
+  const isUnused = alarm === null && sendCount + damagedKeys.length === 0;
+  const empty = isUnused ? 'Nothing is stored under this id.' : 'It stores no values.';
   return (
     <>
       <h3>Storage</h3>
-      <Table label="List of values" heads={['Key', 'Value']} empty="It stores no values.">
+      <Table label="List of values" heads={['Key', 'Value']} empty={empty}>
         {storage.map(({ key, text }) => (
           <tr key={key}>
             <th scope="row" class="mono top wrap">

@@ -3,13 +3,11 @@
  * of the program's code: the library reads the keys, and asks the hosts.
  */
 
-import { hasCode, QuorateError } from '../../../base/errors.ts';
 import { kind } from '../../../cli/common/arguments.ts';
 import { command } from '../../../cli/common/command.ts';
-import { type CommandContext, print, printJson, warn } from '../../../cli/common/context.ts';
+import { print, printJson, warn } from '../../../cli/common/context.ts';
 import { exitCodes } from '../../../cli/common/error-text.ts';
 import { table } from '../../../cli/text/table.ts';
-import type { Client } from '../../../client/client.ts';
 import { viewJson } from './view-json.ts';
 import { counted, runText, viewText } from './view-text.ts';
 
@@ -42,7 +40,6 @@ const list = command({
       ...context.limits(stuck ? longMillis : undefined),
     };
     const { entities, next, warnings } = await client.listEntities(set, options);
-    if (entities.length === 0) await checkExists(client, set, context);
     const rows = entities.map(({ id, problems }) => [id, problems.join('; ')]);
     if (context.json) for (const entity of entities) printJson(entity);
     else if (rows.length > 0) print(await table(stuck ? ['ID', 'PROBLEM'] : [], rows));
@@ -60,7 +57,6 @@ const show = command({
   async run({ set, id }, context) {
     const client = await context.connect();
     const view = await client.showEntity(set, id, context.limits());
-    if (view.owner === null && view.storage.size === 0) await checkExists(client, set, context);
     if (context.json) printJson(viewJson(view));
     else print(viewText(view, Date.now()));
   },
@@ -135,15 +131,3 @@ export const entities = command({
     print(rows.length === 0 ? 'no sets of entities' : await table(head, rows));
   },
 });
-
-/** A mistyped name must not look like a set in which nothing is stuck. */
-async function checkExists(client: Client, set: string, { limits }: CommandContext): Promise<void> {
-  try {
-    if ((await client.entitySets(limits())).some(({ name }) => name === set)) return;
-  } catch (error) {
-    // A user may read one set without the right to list them all.
-    if (hasCode(error, 'PERMISSION_DENIED')) return;
-    throw error;
-  }
-  throw new QuorateError('NOT_FOUND', `there is no set "${set}": quorate entities lists them`);
-}

@@ -23,6 +23,8 @@ type Section = readonly [label: string, lines: readonly string[]];
 export function viewText(view: EntityView, now: number): string {
   const { owner, shard, activity, warning, alarm, lastError, storage } = view;
   const values = Array.from(storage, ([key, value]) => `${printable(key)} = ${valueText(value)}`);
+  const isUnused = alarm === null && view.sendCount + view.damagedKeys.length === 0;
+  const empty = isUnused ? 'nothing is stored under this id' : 'empty';
   const sections: Section[] = [
     ['owner', [`${owner === null ? 'none' : printable(owner)} (shard ${shard})`]],
     ['warning', owner === null || warning === null ? [] : [warning]],
@@ -31,7 +33,7 @@ export function viewText(view: EntityView, now: number): string {
     ['sends to it', sendLines(view, now)],
     ['last error', lastError === null ? [] : errorLines(lastError, now)],
     ['damaged', view.damagedKeys.map((key) => `the key ${printable(key)} cannot be decoded`)],
-    ['storage', values.length === 0 ? ['empty'] : values],
+    ['storage', values.length === 0 ? [empty] : values],
   ];
   return sections
     .filter(([, lines]) => lines.length > 0)

@@ -9,7 +9,7 @@ import * as v from 'valibot';
 import { decodeValue } from '../../../client/support/structured.ts';
 import type { EntityFailure, EntitySend, EntityTimer, EntityView } from '../entity-view-shapes.ts';
 import type { Names } from '../names.ts';
-import { askForView, Hosts, type Look, shardOf } from './hosts.ts';
+import { askForView, assertSetExists, Hosts, type Look, shardOf } from './hosts.ts';
 import type { Shown } from './requests.ts';
 import { rowsOf } from './rows.ts';
 
@@ -101,7 +101,10 @@ async function readInbox({ keys, limits }: Look, names: Names, id: string, decod
 async function askOwner(look: Look, names: Names, id: string) {
   const owner = (await Hosts.read(look, names)).ownerOf(shardOf(id));
   const unknown = { owner: owner?.name ?? null, activity: null, remembered: null };
-  if (owner === null) return { ...unknown, warning: 'no program owns the entity' };
+  if (owner === null) {
+    await assertSetExists(look, names);
+    return { ...unknown, warning: 'no program owns the entity' };
+  }
   const request = { op: 'show', id, token: owner.token, waitMillis: 0 } as const;
   const told = await askForView<Shown>(look, { names, host: owner.name }, request);
   if ('warning' in told) return { ...unknown, ...told };

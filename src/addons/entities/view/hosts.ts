@@ -74,6 +74,17 @@ export class Hosts {
   }
 }
 
+/** A mistyped name must look neither like an outage, nor like a set in which nothing is stuck.
+ * @throws QuorateError NOT_FOUND if the set has neither a host nor a key */
+export async function assertSetExists({ keys, limits }: Look, names: Names): Promise<void> {
+  for (const prefix of [names.topic, shardKeysOf(names.shards).prefix]) {
+    const first = keys.rangeAll({ prefix }, { ...limits(), limit: 1, keysOnly: true });
+    if ((await Array.fromAsync(first)).length > 0) return;
+  }
+  const message = `there is no set "${names.name}": quorate entities lists them`;
+  throw new QuorateError('NOT_FOUND', message);
+}
+
 /** The shard of an entity. */
 export function shardOf(id: string): number {
   return shardOfKey(id, shardCount);
@@ -106,6 +117,7 @@ export async function askOwner<Result>(
   const leftMillis = () => look.limits().timeoutMillis as number;
   for (let tries = 1; ; tries++) {
     const hosts = await Hosts.read(look, names);
+    if (hosts.all.length === 0) await assertSetExists(look, names);
     const owner = hosts.ownerOf(shardOf(request.id));
     let why = hosts.all.length === 0 ? 'no program hosts the set' : 'its owner is changing';
     if (owner !== null) {

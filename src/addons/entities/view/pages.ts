@@ -8,7 +8,7 @@ import type { EntityPage } from '../entity-view-shapes.ts';
 import { endOfPrefix, idOf, type Names } from '../names.ts';
 import { hasFailed } from '../sends.ts';
 import { groupsOfKeys } from './groups.ts';
-import { askForView, Hosts, type Look } from './hosts.ts';
+import { askForView, assertSetExists, Hosts, type Look } from './hosts.ts';
 import type { Problem } from './requests.ts';
 
 type Wanted = ReturnType<typeof takes.listEntities.options>;
@@ -26,6 +26,7 @@ export async function storedPage(look: Look, names: Names, wanted: Wanted): Prom
     const id = idOf(part);
     if (id !== null && entities.push({ id, problems: [] }) > limit) break;
   }
+  if (entities.length === 0) await assertSetExists(look, names);
   return pageOf(entities, limit, []);
 }
 
@@ -33,6 +34,7 @@ export async function storedPage(look: Look, names: Names, wanted: Wanted): Prom
 export async function stuckPage(look: Look, names: Names, wanted: Wanted): Promise<EntityPage> {
   const { oldMillis, limit } = wanted;
   const hosts = await Hosts.read(look, names);
+  if (hosts.all.length === 0) await assertSetExists(look, names);
   const first = new FirstStuck(names, wanted);
   const warnings: string[] = [];
   const ask = async ({ name: host }: { readonly name: string }) => {

@@ -191,4 +191,23 @@ test('a host without the topic, or a silent one, is named, and what is stored sh
   assert.match(warnings.join(), /^a gave no answer/);
 });
 
+test('each request about a set without hosts and keys says that there is no such set', async () => {
+  const { clock, client, fails } = await counters();
+  const requests = [
+    () => client.listEntities('counter'),
+    () => client.listEntities('counter', { stuck: true }),
+    () => client.showEntity('counter', 'x'),
+    () => client.cancelEntity('counter', 'x'),
+    () => client.ringEntity('counter', 'x'),
+    () => client.reloadEntity('counter', 'x'),
+    () => client.deleteEntity('counter', 'x'),
+    () => client.dropSends('counter', 'x', 'add'),
+  ];
+  for (const request of requests) {
+    const { code, message } = await fails(request());
+    assert.match(`${code} ${message}`, 'NOT_FOUND there is no set "counter"');
+  }
+  assert.equal((await clock.until(client.listEntities(set))).entities, []);
+});
+
 test.run();
