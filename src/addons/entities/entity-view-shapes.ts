@@ -84,6 +84,14 @@ export interface EntityRun {
   }[];
 }
 
+/** The outermost call, alarm or send of a transaction. */
+export interface EntityHolder {
+  readonly set: string;
+  readonly id: string;
+  /** Null for the alarm. */
+  readonly method: string | null;
+}
+
 /** What only the owner knows of an entity. */
 export interface EntityActivity {
   /** Whether the state that `load` has built is in memory. */
@@ -91,6 +99,8 @@ export interface EntityActivity {
   readonly running: EntityRun | null;
   /** For how long another entity's transaction has held this one; null: none holds it. */
   readonly heldMillis: number | null;
+  /** The task whose transaction holds it. Cancel that one to end the hold. */
+  readonly heldBy: EntityHolder | null;
   /** How many calls of each method wait at the owner. More may wait in their callers. */
   readonly waiting: readonly { readonly method: string; readonly calls: number }[];
 }

@@ -34,6 +34,7 @@ export const holds = new WeakMap<Activation, Hold>();
 /** The hold of one transaction on one entity. Begin and change it only under the entity's lock. */
 export class Hold {
   readonly transaction: string;
+  readonly origin: Transaction['origin'];
   readonly steps: Taken[] = [];
   /** Resolves when the hold has ended. */
   readonly ended: Promise<void>;
@@ -45,8 +46,9 @@ export class Hold {
   #alarmAt = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
 
-  constructor(entity: Activation, { id, holdMillis }: Transaction) {
+  constructor(entity: Activation, { id, origin, holdMillis }: Transaction) {
     this.transaction = id;
+    this.origin = origin;
     this.#entity = entity;
     this.#holdMillis = holdMillis;
     this.#beganAt = entity.deps.core.clock.monotonicMillis();

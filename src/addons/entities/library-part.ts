@@ -121,7 +121,8 @@ export class EntityCalls {
    * @param id the id of the entity
    * @returns the run that has ended; null: there was none
    * @throws UNREACHABLE if no program hosts the set; UPGRADE_PENDING if the owner takes no requests
-   *   of operators. So do the other calls that control an entity.
+   *   of operators. So do the other calls that control an entity. CONFLICT if it runs nothing, but
+   *   is held: the message names the entity to cancel.
    * @example
    * console.log((await client.cancelEntity('orders', '17'))?.method);
    */

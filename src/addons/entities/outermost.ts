@@ -44,12 +44,13 @@ export interface Done extends Omit<Ended, 'run'> {
 /** Runs a task until it does not have to run again. Between its runs the entity is free, because
  * the winner of a deadlock may wait for it. The age stays, so the oldest wins. Never rejects. */
 export async function transact(entity: Activation, task: OutermostTask): Promise<Done> {
-  const { core, definition, newId } = entity.deps;
+  const { core, definition, names, newId } = entity.deps;
   using _ = entity.keep();
   // A call that commits alone counts as just younger than the transaction that waits for it.
   const parent = task.chain.findLast((id) => !id.includes('/'));
   const age = `${parent ?? `~${sortable(Math.floor(core.clock.wallMillis()))}`}-${newId()}`;
   const fixed = {
+    origin: { set: names.name, id: entity.id, method: task.method },
     mayBeRepeat: task.mayBeRepeat,
     isSuspect: false,
     holdMillis: definition.ttlMillis,

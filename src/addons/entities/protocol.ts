@@ -32,6 +32,8 @@ export const keyMark = 'key/';
 const transaction = v.object({
   /** New for each run of the outermost method. The id of an older transaction sorts first. */
   id: v.string(),
+  /** The outermost task, which a held entity names to an operator. */
+  origin: v.object({ set: v.string(), id: v.string(), method: v.nullable(v.string()) }),
   /** For the address of each entity that has written: the step on which the next call builds. */
   known: v.record(v.string(), v.string()),
   /** Whether each run makes one call at a time, because parallel calls have met at an entity. */

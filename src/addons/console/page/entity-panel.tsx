@@ -131,7 +131,7 @@ function Details({ set, id, entity }: Place & { readonly entity: Entity }): VNod
 }
 
 /** Says what an entity runs, what that waits for, and which calls wait behind it. */
-function Work({ running, heldMillis, waiting }: Activity): VNode {
+function Work({ running, heldMillis, heldBy, waiting }: Activity): VNode {
   const calls = waiting.map(({ method, calls }) => `${shownText(method)} (${number(calls)})`);
   if (running === null && heldMillis === null && calls.length === 0) {
     return <p class="muted">It runs nothing, and no call waits.</p>;
@@ -153,8 +153,14 @@ function Work({ running, heldMillis, waiting }: Activity): VNode {
           <a href={entityHref(set, id)}>{shownText(`${id} of ${set}`)}</a>.
         </p>
       ))}
-      {heldMillis !== null && (
-        <p>The transaction of another entity has held it for {duration(heldMillis)}.</p>
+      {heldBy && (
+        <p>
+          The {heldBy.method === null ? 'alarm' : `method ${shownText(heldBy.method)}`} of{' '}
+          <a href={entityHref(heldBy.set, heldBy.id)}>
+            {shownText(`${heldBy.id} of ${heldBy.set}`)}
+          </a>{' '}
+          has held it for {duration(heldMillis ?? 0)}. To end that, open that entity.
+        </p>
       )}
       {calls.length > 0 && <p>Waiting calls: {calls.join(', ')}.</p>}
     </div>

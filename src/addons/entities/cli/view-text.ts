@@ -12,6 +12,7 @@ import type {
   EntityTimer,
   EntityView,
 } from '../entity-view-shapes.ts';
+import { holderCommand, holderText } from '../view/holder-text.ts';
 
 /** The width of the labels, columns. */
 const labelWidth = 12;
@@ -55,15 +56,19 @@ export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-function activitySections({ isLoaded, running, heldMillis, waiting }: EntityActivity): Section[] {
+function activitySections(activity: EntityActivity): Section[] {
+  const { isLoaded, running, heldMillis, heldBy, waiting } = activity;
   const awaited = (running?.awaits ?? []).map(({ set, id, method }) =>
     printable(`it awaits "${method}" of "${id}" of "${set}"`),
   );
-  const held = (millis: number) => `for ${durationText(millis)}, by another entity's transaction`;
+  const held = heldBy && [
+    printable(`for ${durationText(heldMillis ?? 0)}, by ${holderText(heldBy)}`),
+    `see: ${holderCommand('show', heldBy)}`,
+  ];
   return [
     ['loaded', [isLoaded ? 'yes' : 'no']],
     ['running', running === null ? ['nothing'] : [runText(running), ...awaited]],
-    ['held', heldMillis === null ? [] : [held(heldMillis)]],
+    ['held', held ?? []],
     ['waiting', waiting.map(({ method, calls }) => `${counted(calls, 'call')} of "${method}"`)],
   ];
 }

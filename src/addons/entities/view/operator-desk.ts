@@ -10,11 +10,13 @@ import { QuorateError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import type { Activation } from '../activation.ts';
 import type { EntityRun } from '../entity-view-shapes.ts';
+import { holds } from '../hold.ts';
 import type { HostDeps } from '../host-deps.ts';
 import { notHere } from '../protocol.ts';
 import type { ShardHost } from '../shard-host.ts';
 import { activityOf, problemOf, viewOfRun } from './activity.ts';
 import { control } from './controls.ts';
+import { holderCommand, holderText } from './holder-text.ts';
 import { shardOf } from './hosts.ts';
 import { type Answer, operatorRequest, type Problem, type Shown } from './requests.ts';
 
@@ -35,8 +37,7 @@ export async function answerOperator(
   const host = shards.get(shardOf(id));
   if (host?.shard.lock.token !== token) return notHere as Answer;
   const resident = host.residents.get(id);
-  if (op === 'cancel')
-    return { result: resident === undefined ? null : await cancel(resident.entity) };
+  if (op === 'cancel') return resident === undefined ? { result: null } : cancel(resident.entity);
   if (op !== 'show') return control(host, request);
   return {
     result: { activity: activityOf(resident), lastError: deps.errors.of(id) } satisfies Shown,
@@ -60,12 +61,20 @@ function* problemsOf(
 }
 
 /** @returns the run that has ended without storing anything; null: none was under way */
-async function cancel({ run, runEnded }: Activation): Promise<EntityRun | null> {
-  if (run === null || run.hasEnded) return null;
+async function cancel(entity: Activation): Promise<Answer<EntityRun | null>> {
+  const { run, runEnded, subject } = entity;
+  if (run === null || run.hasEnded) {
+    const holder = holds.get(entity)?.origin;
+    if (holder === undefined) return { result: null };
+    const why = `it runs nothing, but ${holderText(holder)} holds it`;
+    const advice = `to end that, run: ${holderCommand('cancel', holder)}`;
+    const message = `nothing was done to ${subject}: ${why}; ${advice}`;
+    return { failed: { code: 'CONFLICT', message } };
+  }
   const view = viewOfRun(run);
   run.abort(
     new QuorateError('STOPPING', 'an operator has cancelled it, and it has stored nothing'),
   );
   await runEnded;
-  return view;
+  return { result: view };
 }

@@ -40,10 +40,12 @@ test('a cancelled nested call throws in its caller, and a held entity keeps its 
     await all.get('held').add(1);
     return (await errorOf(all.get('y').run('hang'))).code;
   };
-  const { clock, client, x, all } = await counters({ outer, hang });
+  const { clock, client, x, all, fails } = await counters({ outer, hang });
   const result = x.run('outer');
   await clock.elapse(500);
-  assert.is(await clock.until(client.cancelEntity(set, 'held')), null);
+  const { code, message } = await fails(client.cancelEntity(set, 'held'));
+  assert.is(code, 'CONFLICT');
+  assert.match(message, /"run" of "x" .* holds it; .* quorate entities cancel counters x$/);
   await clock.until(client.cancelEntity(set, 'y'));
   assert.is(await clock.until(result), 'HANDLER_FAILED');
   assert.is(await clock.until(all.get('held').read()), 1);
@@ -73,7 +75,7 @@ for (const op of ['reloadEntity', 'deleteEntity', 'ringEntity'] as const) {
     await clock.elapse(100);
     const { code, message } = await fails(client[op](set, 'x', briefly));
     assert.is(code, 'CONFLICT');
-    assert.match(message, /^nothing was done to "x" .* a transaction has held it/);
+    assert.match(message, /^nothing was done to "x" .* "run" of "y" of "counters" has held it/);
     assert.is(await clock.until(result), 12);
     assert.is(await clock.until(x.read()), 12);
     const second = all.get('y').run('outer');

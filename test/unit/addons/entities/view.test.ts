@@ -6,6 +6,7 @@
 import { inspect } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { viewText } from '../../../../src/addons/entities/cli/view-text.ts';
 import type { ListEntitiesOptions } from '../../../../src/addons/entities/entity-view-shapes.ts';
 import { namesOf } from '../../../../src/addons/entities/names.ts';
 import { add, counters, type Script } from './counters.ts';
@@ -103,7 +104,7 @@ test('a hanging method shows with what it awaits, what it holds, and what waits'
   assert.equal(await stuck(), []);
   await clock.elapse(12_000);
   assert.equal(await stuck(), [
-    { id: 'held', problems: ['a transaction has held it for 12 s'] },
+    { id: 'held', problems: ['the method "run" of "x" of "counters" has held it for 12 s'] },
     { id: 'x', problems: ['the method "run" has run for 12 s'] },
     { id: 'y', problems: ['the method "run" has run for 12 s'] },
   ]);
@@ -111,6 +112,20 @@ test('a hanging method shows with what it awaits, what it holds, and what waits'
   assert.equal([owner, storage.size], ['a', 0]);
   assert.equal(activity?.running?.awaits, [{ set, id: 'y', method: 'run' }]);
   assert.equal(activity?.waiting, [{ method: 'add', calls: 2 }]);
+});
+
+test('an entity that is held through another one names the outermost task', async () => {
+  const start: Script = (_, { setAlarm }) => setAlarm(0);
+  const inner: Script = (_, __, all) => all.get('held').add(1).then(hang);
+  const alarm = (): Promise<unknown> => a.all.get('y').run('inner');
+  const { clock, client, all, a } = await counters({ start, inner }, { alarm });
+  await clock.until(all.get('a b').run('start'));
+  await clock.elapse(2000);
+  const view = await clock.until(client.showEntity(set, 'held'));
+  assert.equal(view.activity?.heldBy, { set, id: 'a b', method: null });
+  const words =
+    /by the alarm of "a b" of "counters"\n +see: quorate entities show counters 'a b'$/m;
+  assert.match(viewText(view, 0), words);
 });
 
 test('failing alarms and sends are stuck, and their errors outlast their host', async () => {
