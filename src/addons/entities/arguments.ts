@@ -33,7 +33,7 @@ import type {
   EntityMethods,
   SendOptions,
 } from './entity-shapes.ts';
-import type { ListEntitiesOptions } from './entity-view-shapes.ts';
+import type { ListEntitiesOptions, RingEntityOptions } from './entity-view-shapes.ts';
 
 /** The options of `entities`, whatever the state. */
 type Hosting = EntitiesOptions<never, EntityMethods>;
@@ -93,7 +93,11 @@ export const takes = {
   }),
   showEntity: ofEntity,
   cancelEntity: ofEntity,
-  ringEntity: ofEntity,
+  ringEntity: call({
+    set: setName,
+    id: entityId,
+    options: optionsOf<RingEntityOptions>()({ ...limits, failed: v.optional(flag, false) }),
+  }),
   reloadEntity: ofEntity,
   deleteEntity: ofEntity,
   dropSends: call({ set: setName, id: entityId, method: line(1, 1024), options: callOptions }),

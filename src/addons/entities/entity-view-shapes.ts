@@ -128,6 +128,13 @@ export interface EntityView {
   readonly lastError: EntityFailure | null;
 }
 
+/** Options of `ringEntity`. */
+export interface RingEntityOptions extends CallOptions {
+  /** Runs only the alarm and the sends that have failed or are held back. Without this option,
+   * those that are due in a month run too. @default false */
+  readonly failed?: boolean | undefined;
+}
+
 /** What `ringEntity` has run. */
 export interface Rung {
   readonly alarm: boolean;

@@ -15,6 +15,7 @@ import type {
   EntitySetSummary,
   EntityView,
   ListEntitiesOptions,
+  RingEntityOptions,
   Rung,
 } from './entity-view-shapes.ts';
 import { namesOf } from './names.ts';
@@ -131,19 +132,22 @@ export class EntityCalls {
   }
 
   /**
-   * Runs the alarm of an entity and the sends that wait for it now, in the order of their times,
-   * also those that are held back. Resolves when they are stored. What they set or send in turn
-   * keeps its time.
+   * Runs the alarm of an entity and all sends that wait for it now, in the order of their times,
+   * also those that are due much later. Resolves when they are stored. What they set or send in
+   * turn keeps its time.
    * @param set the name of the set
    * @param id the id of the entity
+   * @param options with `failed`, only what has failed or is held back runs. Use that outside tests
    * @throws HANDLER_FAILED if one has failed, after the others have run; CONFLICT if the entity
    *   stays busy for most of the time limit.
    * @example
    * const { alarm, sends } = await client.ringEntity('carts', 'ann');
    * console.log(alarm, sends);
    */
-  async ringEntity(set: string, id: string, options?: CallOptions): Promise<Rung> {
-    return this.#ask(placeOf(set, id), { op: 'ring' }, options);
+  async ringEntity(set: string, id: string, options?: RingEntityOptions): Promise<Rung> {
+    const place = placeOf(set, id);
+    const { failed, ...limits } = takes.ringEntity.options(options);
+    return this.#ask(place, { op: failed ? 'retry' : 'ring' }, limits);
   }
 
   /**

@@ -87,8 +87,8 @@ visit('a method that hangs is shown with the calls behind it, and cancelled', as
   await open('fleet?set=orders&id=117');
   await sees('The method pay has run for');
   await sees('Waiting calls: place (1)');
-  await button('Cancel method…').click();
-  await agree('The method pay is cancelled');
+  await button('End method…').click();
+  await agree('The method pay was ended');
   assert.is(await paying, 'HANDLER_FAILED');
   await waiting;
   const before = loads;
@@ -110,18 +110,25 @@ visit('an alarm that throws is found among the stuck, with its stack, and rung',
   await page.setViewportSize({ width: 390, height: 800 });
   assert.is(await page.evaluate('document.documentElement.scrollWidth'), 390);
   await page.setViewportSize({ width: 1280, height: 860 });
+  await button('Retry failed…').click();
+  await hands.dialog.getByRole('button', { name: 'Retry' }).click();
+  await hands.dialog.getByText('out of paper').waitFor();
+  await hands.dialog.getByRole('button', { name: 'Cancel' }).click();
   isPrinterBroken = false;
-  await client.ringEntity('orders', '118');
+  await client.ringEntity('orders', '118', { failed: true });
   await row('reminded').waitFor();
   await button('Delete…').click();
   await agree('The entity is deleted');
   assert.is((await client.showEntity('orders', '118')).storage.size, 0);
   await orders.get('119').remind(86_400_000);
   await open('fleet?set=orders&id=119');
-  await button('Ring…').click();
+  await sees('It runs nothing');
+  assert.ok(await button('Retry failed…').isDisabled());
+  await button('Ring all…').click();
   await agree('The alarm ran');
   await open('timeline');
   await sees('An operator asked to delete an entity of orders');
+  await sees('An operator asked to retry what has failed at an entity of orders');
 });
 
 visit('without a host, what is stored is shown, and Keys decodes it and warns', async (hands) => {

@@ -22,9 +22,9 @@ const acting = { timeoutMillis: 10_000 };
 /** The handlers of the console's queries and actions for entities, by method name. */
 export function entityQueries(deps: QueryDeps) {
   const { library } = deps;
-  const action = (act: (client: Client, set: string, id: string) => Promise<string>) =>
-    browsing<EntityRequest, Done>(deps, 'root', async ({ set, id }) => ({
-      message: await withClient(library, (client) => act(client, set, id)),
+  const action = (act: (client: Client, request: EntityRequest) => Promise<string>) =>
+    browsing<EntityRequest, Done>(deps, 'root', async (request) => ({
+      message: await withClient(library, (client) => act(client, request)),
     }));
   return {
     getEntities: browsing(deps, 'root', ({ set, prefix, after, stuck }) => {
@@ -40,21 +40,21 @@ export function entityQueries(deps: QueryDeps) {
         () => ({}),
       ),
     ),
-    cancelEntity: action(async (client, set, id) => {
+    cancelEntity: action(async (client, { set, id }) => {
       const run = await client.cancelEntity(set, id, acting);
       if (run === null) return 'nothing was running';
-      return `the ${run.method === null ? 'alarm' : `method ${run.method}`} is cancelled`;
+      return `the ${run.method === null ? 'alarm' : `method ${run.method}`} was ended`;
     }),
-    ringEntity: action(async (client, set, id) => {
-      const { alarm, sends } = await client.ringEntity(set, id, acting);
+    ringEntity: action(async (client, { set, id, failed }) => {
+      const { alarm, sends } = await client.ringEntity(set, id, { ...acting, failed });
       const ran = [alarm && 'the alarm', sends > 0 && `${sends} ${sends > 1 ? 'sends' : 'send'}`];
       return `${ran.filter(Boolean).join(' and ') || 'no alarm and no send'} ran`;
     }),
-    reloadEntity: action(async (client, set, id) => {
+    reloadEntity: action(async (client, { set, id }) => {
       await client.reloadEntity(set, id, acting);
       return 'the entity is unloaded';
     }),
-    deleteEntity: action(async (client, set, id) =>
+    deleteEntity: action(async (client, { set, id }) =>
       (await client.deleteEntity(set, id, acting))
         ? 'the entity is deleted'
         : 'it had stored nothing',

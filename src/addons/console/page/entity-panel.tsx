@@ -1,6 +1,6 @@
 /**
  * Shows one entity: what it runs, what waits for it, its last error and its storage. It has the
- * actions that end a method, ring the alarm, and reload or delete the entity.
+ * actions that end a method, retry or ring the timers, and reload or delete the entity.
  */
 
 import type { VNode } from 'preact';
@@ -21,20 +21,27 @@ interface Place {
   readonly id: string;
 }
 
-/** The actions, by their methods: the label of the button, its verb, and its effect. */
+/** The actions: the label of the button, its verb, and its effect. No label says "Cancel", which
+ * in a dialog means to do nothing. All but `retry` have the names of their methods. */
 const actions = {
   cancelEntity: [
-    'Cancel method',
+    'End method',
     'End the method',
     'This ends the method or alarm that runs when you confirm. It stores nothing, but what it ' +
       'has done outside stays done. Its caller gets an error. An alarm or a send runs again ' +
       'later.',
   ],
+  retry: [
+    'Retry failed',
+    'Retry',
+    'This runs its alarm and the sends to it now, if they have failed, or are held back because ' +
+      'they have crashed a host. All others keep their time.',
+  ],
   ringEntity: [
+    'Ring all',
     'Ring',
-    'Ring',
-    'This runs its alarm and all sends to it now, also those that are not due, or are held back ' +
-      'because they have crashed a host.',
+    'This runs its alarm and all sends to it now, even those that are due in a month, such as an ' +
+      'expiry. It cannot be undone. To run only what has failed, use “Retry failed”.',
   ],
   reloadEntity: [
     'Reload',
@@ -69,17 +76,20 @@ export function EntityPanel(place: Place): VNode {
 function Actions({ set, id, entity }: Place & { readonly entity: Entity }): VNode {
   const isUseful: Readonly<Record<Action, boolean>> = {
     cancelEntity: entity.activity?.running !== null,
+    retry: [entity.alarm, ...entity.sends].some((timer) => timer !== null && timer.failures > 0),
     ringEntity: entity.alarm !== null || entity.sendCount > 0,
     reloadEntity: true,
     deleteEntity: true,
   };
   const button = (action: Action): VNode => {
     const [label, verb, effect] = actions[action];
-    const run: Run = async (signal) => shownText((await call(action, { set, id }, signal)).message);
+    const method = action === 'retry' ? 'ringEntity' : action;
+    const request = { set, id, failed: action === 'retry' };
+    const run: Run = async (signal) => shownText((await call(method, request, signal)).message);
     const subject = shownText(`“${id}” of ${set}`);
     const title = `${verb} ${action === 'cancelEntity' ? 'of ' : ''}${subject}?`;
     const dialog = (
-      <Confirm {...{ title, verb, run }} isDangerous={/cancel|delete/.test(action)}>
+      <Confirm {...{ title, verb, run }} isDangerous={/cancel|ring|delete/.test(action)}>
         <p>{effect}</p>
       </Confirm>
     );

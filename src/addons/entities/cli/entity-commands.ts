@@ -73,14 +73,18 @@ const cancel = command({
 });
 
 const ring = command({
-  description: "run an entity's alarm and the sends to it now, also those that are held back",
-  parameters: ofEntity,
-  examples: ['entities ring orders 17'],
-  async run({ set, id }, { connect, limits, report }) {
-    const { alarm, sends } = await (await connect()).ringEntity(set, id, limits(longMillis));
+  description: "run an entity's alarm and all sends to it now, even those that are due much later",
+  parameters: {
+    ...ofEntity,
+    '--failed': kind.flag('only what has failed or is held back; later timers keep their time'),
+  },
+  examples: ['entities ring orders 17 --failed', 'entities ring carts ann'],
+  async run({ set, id, failed }, { connect, limits, report }) {
+    const options = { failed, ...limits(longMillis) };
+    const { alarm, sends } = await (await connect()).ringEntity(set, id, options);
     const ran = [...(alarm ? ['the alarm'] : []), ...(sends > 0 ? [counted(sends, 'send')] : [])];
-    const text = ran.length > 0 ? `ran ${ran.join(' and ')}` : 'no alarm and no send waits';
-    report({ set, id, alarm, sends }, text);
+    const none = `no alarm and no send ${failed ? 'has failed' : 'waits'}`;
+    report({ set, id, alarm, sends }, ran.length > 0 ? `ran ${ran.join(' and ')}` : none);
   },
 });
 

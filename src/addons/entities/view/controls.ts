@@ -1,5 +1,5 @@
 /**
- * Carries out the requests that change an entity, at its owner: ring, reload, delete and drop.
+ * Carries out the requests that change an entity, at its owner: ring, retry, reload, delete, drop.
  *
  * Invariants: a request takes its turn as a task does. So it never sees or undoes the steps of a
  * transaction that holds the entity, and begins only after the earlier runs are stored. A request
@@ -80,7 +80,8 @@ async function inTurn(
   }
   try {
     if (request.op === 'drop') return { result: await drop(turn, request.method) };
-    return request.op === 'ring' ? await ring(turn) : { result: await erase(turn) };
+    if (request.op === 'delete') return { result: await erase(turn) };
+    return await ring(turn, request.op === 'retry');
   } catch (error) {
     return unfinished(entity, isRefusal(error) ? error.code : 'TIMEOUT', error as Error);
   } finally {
@@ -89,9 +90,14 @@ async function inTurn(
   }
 }
 
-async function ring({ host, entity, scene, rows, release }: Turn): Promise<Answer<Rung>> {
+/** @param onlyFailed leaves all that has not failed to its time. A send that has failed is the
+ *   first of its sender, and those behind it go on by themselves if they are due. */
+async function ring(turn: Turn, onlyFailed: boolean): Promise<Answer<Rung>> {
+  const { host, entity, scene, release } = turn;
   const { id, shard, deps } = entity;
-  const at = scene.storage.alarm?.at;
+  const stored = scene.storage.alarm;
+  const at = onlyFailed && !stored?.failures ? undefined : stored?.at;
+  const rows = turn.rows.filter(({ hasFailed }) => hasFailed || !onlyFailed);
   const items = Array.from(
     Map.groupBy(rows, ({ due }) => due.key).values(),
     (sends): [Due, number] => [(sends[0] as RowKey).due, sends.length],

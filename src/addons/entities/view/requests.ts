@@ -20,7 +20,10 @@ const ofEntity = {
 /** The schema of a request. */
 export const operatorRequest = v.variant('op', [
   v.object({ op: v.literal('stuck'), oldMillis: v.number() }),
-  v.object({ op: v.picklist(['show', 'cancel', 'ring', 'reload', 'delete']), ...ofEntity }),
+  v.object({
+    op: v.picklist(['show', 'cancel', 'ring', 'retry', 'reload', 'delete']),
+    ...ofEntity,
+  }),
   v.object({ op: v.literal('drop'), method: v.string(), ...ofEntity }),
 ]);
 
@@ -30,9 +33,9 @@ export type OperatorRequest = v.InferOutput<typeof operatorRequest>;
 /** A request to the owner of one entity. */
 export type EntityRequest = Exclude<OperatorRequest, { op: 'stuck' }>;
 
-/** What an operator wants done to an entity. */
+/** What an operator wants done to an entity. `retry` rings only what has failed. */
 export type Order =
-  | { readonly op: 'cancel' | 'ring' | 'reload' | 'delete' }
+  | { readonly op: 'cancel' | 'ring' | 'retry' | 'reload' | 'delete' }
   | { readonly op: 'drop'; readonly method: string };
 
 /** The answer of a host. With `again`, it has done nothing, and the next owner may be asked. */

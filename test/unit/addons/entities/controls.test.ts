@@ -160,6 +160,29 @@ test('ring tells of a failure after it has run the rest, and ends a pause', asyn
   assert.is(await clock.until(all.get('y').read()), 11);
 });
 
+test('ring with the option failed leaves later timers alone', async () => {
+  let isBroken = true;
+  const picky = () => assert.not(isBroken, 'broken');
+  const start: Script = (_, { send, setAlarm }, all) => {
+    setAlarm(0);
+    send(all.get('x'), { delayMillis: 30 * day }).add(100);
+    send(all.get('y')).run('picky');
+    send(all.get('y')).add(1);
+  };
+  const later: Script = (_, { setAlarm }) => setAlarm(30 * day);
+  const { clock, client, x, all, keys } = await counters({ picky, start, later }, { alarm: picky });
+  await clock.until(Promise.all([x.run('start'), all.get('y').run('later')]));
+  await clock.elapse(130_000);
+  isBroken = false;
+  const retry = (id: string) => clock.until(client.ringEntity(set, id, { failed: true }));
+  assert.equal(await retry('x'), { alarm: true, sends: 0 });
+  assert.equal(await retry('y'), { alarm: false, sends: 1 });
+  assert.equal(await retry('x'), { alarm: false, sends: 0 });
+  await clock.elapse(100);
+  assert.equal(await clock.until(Promise.all([x.read(), all.get('y').read()])), [0, 1]);
+  assert.equal([await keys('alarm'), await keys('inbox')], [1, 1]);
+});
+
 test('ring runs an alarm that is held back, under a mark', async () => {
   let crashes = 0;
   const marks: number[] = [];
@@ -180,7 +203,8 @@ test('ring runs an alarm that is held back, under a mark', async () => {
   await clock.elapse(30_000);
   assert.is((await clock.until(client.showEntity(set, 'x'))).alarm?.isHeldBack, true);
   const before = await keys('running');
-  assert.equal(await clock.until(client.ringEntity(set, 'x')), { alarm: true, sends: 0 });
+  const rung = await clock.until(client.ringEntity(set, 'x', { failed: true }));
+  assert.equal(rung, { alarm: true, sends: 0 });
   assert.equal([marks, await keys('running'), await keys('alarm')], [[1, before + 1], before, 0]);
 });
 
