@@ -126,6 +126,8 @@ export interface EntityView {
   readonly warning: string | null;
   /** The latest failure that its owner remembers, or that is stored with its alarm or `sends`. */
   readonly lastError: EntityFailure | null;
+  /** Whether the method or the alarm of `lastError` has since run without an error. */
+  readonly hasRecovered: boolean;
 }
 
 /** Options of `ringEntity`. */

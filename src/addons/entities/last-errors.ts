@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { QuorateError } from '../../base/errors.ts';
 import type { Failure } from '../../client/fleet/handlers.ts';
 import { failureError } from '../../client/fleet/sends.ts';
-import type { EntityFailure, EntityRun } from './entity-view-shapes.ts';
+import type { EntityFailure, EntityRun, EntityView } from './entity-view-shapes.ts';
 
 /** Most entities whose last error is kept. */
 const entitiesMax = 1000;
@@ -37,6 +37,9 @@ interface Kept {
   readonly error: EntityFailure;
   /** The method, if a call has failed, and no later call of that method has returned. */
   failing: string | null;
+  readonly task: Task;
+  /** Whether a later run of the same kind and method has returned. */
+  hasRecovered: boolean;
 }
 
 /** The last errors of the entities of one host. */
@@ -53,8 +56,9 @@ export class LastErrors {
     this.#warn = warn;
   }
 
-  of(id: string): EntityFailure | null {
-    return this.#kept.get(id)?.error ?? null;
+  of(id: string): Pick<EntityView, 'lastError' | 'hasRecovered'> {
+    const { error = null, hasRecovered = false } = this.#kept.get(id) ?? {};
+    return { lastError: error, hasRecovered };
   }
 
   /** The entities whose last call of a method has failed recently, each with that method. */
@@ -69,7 +73,8 @@ export class LastErrors {
     shortenStack(thrown);
     const error = recordOf(failure, thrown, this.#clock);
     this.forget(id);
-    this.#kept.set(id, { error, failing: kind === 'call' ? method : null });
+    const failing = kind === 'call' ? method : null;
+    this.#kept.set(id, { error, failing, task: { kind, method }, hasRecovered: false });
     if (this.#kept.size > entitiesMax) this.forget(this.#kept.keys().next().value as string);
     // timed-tasks.ts reports each failure of an alarm or a send.
     if (kind !== 'call' || !bugs.some((bug) => thrown instanceof bug)) return;
@@ -79,9 +84,11 @@ export class LastErrors {
     this.#warn(reportOf(failure, thrown));
   }
 
-  returned(id: string, { method }: Task): void {
+  returned(id: string, { kind, method }: Task): void {
     const kept = this.#kept.get(id);
-    if (kept?.failing === method) kept.failing = null;
+    if (kept === undefined || kept.task.method !== method) return;
+    kept.failing = null;
+    kept.hasRecovered ||= kept.task.kind === kind;
   }
 
   forget(id: string): void {

@@ -117,6 +117,7 @@ visit('an alarm that throws is found among the stuck, with its stack, and rung',
   isPrinterBroken = false;
   await client.ringEntity('orders', '118', { failed: true });
   await row('reminded').waitFor();
+  await sees('A later run has succeeded');
   await button('Delete…').click();
   await agree('The entity is deleted');
   assert.is((await client.showEntity('orders', '118')).storage.size, 0);

@@ -128,9 +128,10 @@ function Details({ set, id, entity }: Place & { readonly entity: Entity }): VNod
       {lastError && (
         <>
           <h3>Last error</h3>
-          <p class="note bad">
+          <p class={entity.hasRecovered ? 'note' : 'note bad'}>
             {moment(lastError.at)}: {shownText(lastError.message)}
           </p>
+          {entity.hasRecovered && <p>A later run has succeeded.</p>}
           {lastError.stack && <Text>{lastError.stack}</Text>}
         </>
       )}

@@ -32,7 +32,7 @@ export function viewText(view: EntityView, now: number): string {
     ...(activity === null ? [] : activitySections(activity)),
     ['alarm', [alarm === null ? 'none' : timerText(alarm, now)]],
     ['sends to it', sendLines(view, now)],
-    ['last error', lastError === null ? [] : errorLines(lastError, now)],
+    ['last error', lastError === null ? [] : errorLines(lastError, view.hasRecovered, now)],
     ['damaged', view.damagedKeys.map((key) => `the key ${printable(key)} cannot be decoded`)],
     ['storage', values.length === 0 ? [empty] : values],
   ];
@@ -90,8 +90,10 @@ function timerText({ at, failures, isHeldBack }: EntityTimer, now: number): stri
   return parts.join('; ');
 }
 
-function errorLines({ at, message, stack }: EntityFailure, now: number): string[] {
-  return [timeText(at, now), message, ...(stack === null ? [] : [stack])];
+function errorLines(error: EntityFailure, hasRecovered: boolean, now: number): string[] {
+  const { at, message, stack } = error;
+  const when = timeText(at, now) + (hasRecovered ? '; a later run has succeeded' : '');
+  return [when, message, ...(stack === null ? [] : [stack])];
 }
 
 function timeText(at: number, now: number): string {

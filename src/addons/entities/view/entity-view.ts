@@ -52,11 +52,14 @@ export async function readView(look: Look, names: Names, id: string): Promise<En
   ]);
   const errors = [remembered, data.alarm?.error, ...inbox.sends.map(({ error }) => error)];
   const lastError = errors.reduce<EntityFailure | null>(
-    (last, error) => (error && (last === null || error.at > last.at) ? error : last),
+    (last, error) => (error && (last === null || error.at >= last.at) ? error : last),
     null,
   );
+  // An error that is still stored with an alarm or a send is not over.
+  const hasRecovered = live.hasRecovered && lastError === remembered;
   const place = { set: names.name, id, shard: shardOf(id) };
-  return { ...place, ...data, damagedKeys: damagedKeys.sort(), ...inbox, ...live, lastError };
+  const stored = { ...data, damagedKeys: damagedKeys.sort(), ...inbox };
+  return { ...place, ...stored, ...live, lastError, hasRecovered };
 }
 
 /** Runs code that decodes the value of a key, and notes the key if that fails. */
@@ -100,7 +103,12 @@ async function readInbox({ keys, limits }: Look, names: Names, id: string, decod
 
 async function askOwner(look: Look, names: Names, id: string) {
   const owner = (await Hosts.read(look, names)).ownerOf(shardOf(id));
-  const unknown = { owner: owner?.name ?? null, activity: null, remembered: null };
+  const unknown = {
+    owner: owner?.name ?? null,
+    activity: null,
+    remembered: null,
+    hasRecovered: false,
+  };
   if (owner === null) {
     await assertSetExists(look, names);
     return { ...unknown, warning: 'no program owns the entity' };
@@ -108,8 +116,8 @@ async function askOwner(look: Look, names: Names, id: string) {
   const request = { op: 'show', id, token: owner.token, waitMillis: 0 } as const;
   const told = await askForView<Shown>(look, { names, host: owner.name }, request);
   if ('warning' in told) return { ...unknown, ...told };
-  const { activity, lastError } = told.result;
-  return { owner: owner.name, activity, warning: null, remembered: lastError };
+  const { activity, lastError, hasRecovered } = told.result;
+  return { owner: owner.name, activity, warning: null, remembered: lastError, hasRecovered };
 }
 
 function timerOf(stored: Omit<v.InferOutput<typeof storedAlarm>, 'at'>, at: number | null) {

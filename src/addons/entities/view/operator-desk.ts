@@ -40,7 +40,7 @@ export async function answerOperator(
   if (op === 'cancel') return resident === undefined ? { result: null } : cancel(resident.entity);
   if (op !== 'show') return control(host, request);
   return {
-    result: { activity: activityOf(resident), lastError: deps.errors.of(id) } satisfies Shown,
+    result: { activity: activityOf(resident), ...deps.errors.of(id) } satisfies Shown,
   };
 }
 

@@ -46,6 +46,7 @@ export type Answer<Result = unknown> =
 export interface Shown {
   readonly activity: EntityActivity;
   readonly lastError: EntityFailure | null;
+  readonly hasRecovered: boolean;
 }
 
 /** An entity, and why it is stuck. The result of `stuck` is a list of these. */

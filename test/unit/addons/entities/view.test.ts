@@ -159,6 +159,21 @@ test('failing alarms and sends are stuck, and their errors outlast their host', 
   assert.not.match(inspect(report), /^ +at /m);
 });
 
+test('the last error says whether a later run of the same task has succeeded', async () => {
+  let isBroken = true;
+  const start: Script = (_, { setAlarm }) => setAlarm(0);
+  const alarm = () => assert.not(isBroken, 'broken');
+  const { clock, client, x } = await counters({ start }, { alarm });
+  const shown = async () => viewText(await clock.until(client.showEntity(set, 'x')), 0);
+  await clock.until(x.run('start'));
+  await clock.elapse(2000);
+  await clock.until(x.add(1));
+  assert.match(await shown(), /^last error .*\)\n.*broken/m);
+  isBroken = false;
+  await clock.until(client.ringEntity(set, 'x', { failed: true }));
+  assert.match(await shown(), /^last error .*; a later run has succeeded\n.*broken/m);
+});
+
 test('a bug keeps its stack at the host, and is reported once in a while', async () => {
   const refuse = () => Promise.reject(new Error('no money'));
   const { clock, client, x, all, fails, seen } = await counters({
