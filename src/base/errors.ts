@@ -139,12 +139,19 @@ export class QuorateError extends Error {
   override readonly name = 'QuorateError';
   readonly code: ErrorCode;
   /** Details for the caller. Not named `details`, because test runners use that name themselves. */
-  readonly hints: ErrorDetails;
+  declare readonly hints: ErrorDetails;
 
-  constructor(code: ErrorCode, message: string, hints: ErrorDetails = {}) {
+  static {
+    // Node prints an error with the name of its class, which bundlers change, and with its own
+    // properties, among which empty hints would be noise.
+    Object.defineProperty(QuorateError, 'name', { value: 'QuorateError' });
+    Object.assign(QuorateError.prototype, { hints: Object.freeze({}) });
+  }
+
+  constructor(code: ErrorCode, message: string, hints?: ErrorDetails) {
     super(message);
     this.code = code;
-    this.hints = hints;
+    if (hints !== undefined && Object.keys(hints).length > 0) this.hints = hints;
   }
 
   /** What the caller may do next. */
