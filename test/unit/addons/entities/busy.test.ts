@@ -12,11 +12,13 @@ const hang = () => new Promise(() => {});
 const ignore = () => {};
 
 test('a call behind a hung method learns of that method, whatever its time limit', async () => {
-  const { stage, clock, x, a, fails } = await counters({ hang }, { runMillisMax: 3_600_000 });
+  const { stage, clock, x, a, all, fails } = await counters({ hang });
   a.all.get('x').run('hang').catch(ignore);
   await clock.elapse(100);
   for (const millis of [1, 7, 40]) {
     stage.way = () => ({ thereMillis: millis, backMillis: millis });
+    // The owner answers by the caller's last reading of its clock, which depends on the network.
+    await clock.until(all.get('y').read());
     for (const timeoutMillis of [900, 5000, 30_000]) {
       const { message } = await fails(x.add(1, { timeoutMillis }));
       assert.match(message, /is busy: the method "run" has run for .*"quorate entities show"/);
@@ -48,7 +50,7 @@ test('a caller that may call only some methods learns no other', async () => {
   assert.match((await fails(x.add(1))).message, '(the entity is busy; see');
 });
 
-test('a hold lasts while nobody waits, and else ends just after the first call has failed', async () => {
+test('a hold lasts if nobody waits, and else ends after the first call has failed', async () => {
   let runs = 0;
   const outer: Script = async (_, __, all) => {
     await Promise.all([all.get('wanted').add(1), all.get('alone').add(1)]);
