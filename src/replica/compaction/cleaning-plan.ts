@@ -1,6 +1,6 @@
 /**
  * Chooses which archived log segments the segment cleaner copies into one new file. The archive
- * holds compacted segments that still have stream records. The chosen files are neighbours, so that
+ * holds compacted segments that still have needed records. The chosen files are neighbours, so that
  * the ranges of files never overlap.
  *
  * Invariant: a file is copied only if the copy halves its size, or if the file becomes at most half

@@ -1,6 +1,6 @@
 /**
  * Backups that clients take from this server while it runs. A backup is a snapshot with the log
- * entries that hold its stream records, in the same frames that a follower receives. The client
+ * entries that hold its records, in the same frames that a follower receives. The client
  * requests one frame after the other and reports what it has. So a lost request can be repeated,
  * and no frame is made in advance.
  *
