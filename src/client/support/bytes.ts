@@ -61,7 +61,7 @@ export function line(least: number, most: number) {
     // Each character has at least one byte, so very long text is rejected without counting bytes.
     checkLength(given.length > most ? given.length : utf8Length(given), least, most);
     if (isOneLine(given)) return given;
-    throw wrong('must be valid Unicode without line breaks, tabs or other control characters');
+    throw wrong('must be one line of valid Unicode, without tabs or other control characters');
   };
   return v.pipe(text, v.transform(checked));
 }
