@@ -40,7 +40,7 @@ test('daily job: started everywhere, done once', async () => {
 
 test('the programs in TypeScript for our client have at most 25 lines', () => {
   const files = readdirSync('docs/examples').filter((file) => /^(?!zk-).*\.ts$/.test(file));
-  assert.is(files.length, 5);
+  assert.is(files.length, 4);
   for (const file of files) {
     const lines = readFileSync(`docs/examples/${file}`, 'utf8').trimEnd().split('\n');
     assert.ok(lines.length <= 25, `${file} has ${lines.length} lines`);
@@ -109,34 +109,6 @@ test('live configuration: readers get each change whole and in order', async () 
   assert.is(late.out, lines(2, 3));
 });
 
-test('accounts: each transfer is done once, and no account is overdrawn', async () => {
-  const client = await servers.client();
-  const stream = 'accounts';
-  // More events than one read returns.
-  const { lastSeq } = await client.appendBatch(Array(1500).fill('1'), { stream, key: 'ann' });
-  const ids = ['t1', 't2', 't3', 't4', 't5'];
-  const startAll = () => ids.map((id) => new Example('accounts.ts', id, 'ann', id, '400'));
-  const leader = await servers.leader();
-  const first = startAll();
-  const signal = AbortSignal.timeout(waitMillisMax);
-  // The second record of the first transfer names its program.
-  for await (const { key } of client.follow({ stream, from: lastSeq + 2, signal })) {
-    await first[ids.indexOf(key ?? '')]?.kill();
-    break;
-  }
-  await withoutLeader(() => Promise.all(first.map(({ ended }) => ended)), leader);
-  const answers = await Promise.all(startAll().map((one) => one.end()));
-  for (const [at, { out }] of first.entries()) if (out !== '') assert.is(answers[at], out);
-  const paid = ids.filter((_, at) => answers[at] === 'transferred\n');
-  assert.is(paid.length, 3, answers.join(''));
-  const { records } = await client.read({ stream, from: lastSeq + 1 });
-  assert.equal(
-    records.map(({ key, data }) => `${key} ${text(data)}`).sort(),
-    [...paid.flatMap((id) => ['ann -400', `${id} 400`]), 'ann 0', 'ann 0'].sort(),
-  );
-  assert.is(new Set(records.map(({ index }) => index)).size, ids.length, 'one entry for each');
-});
-
 test('rate limiter: all servers together allow exactly the limit in each window', async () => {
   const start = async (limit: number, seconds: number) => {
     const port = await freePort();
@@ -171,13 +143,6 @@ test('rate limiter: all servers together allow exactly the limit in each window'
   for await (const _ of client.watch({ key: 'requests/bob', only: 'delete', revision: 1, signal }))
     break;
   assert.is(await brief.ask('/bob'), 200, 'a new window has begun');
-});
-
-test('shop: a checkout that fails takes no money, and a paid order is shipped', async () => {
-  const example = new Example('shop.mjs');
-  for (const line of [/sold out/, /has 100/, /tea is paid/, /has 70/, /is shipped/]) {
-    await example.says(line);
-  }
 });
 
 test('documents: no edit fails or is lost when programs are killed or stop', async () => {

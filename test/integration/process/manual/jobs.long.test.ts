@@ -1,5 +1,5 @@
 /**
- * The tutorial for programmers: its pieces of JavaScript, as one program against three real
+ * The tutorial on jobs: its pieces of JavaScript, as one program against three real
  * servers, print what the page shows.
  */
 
@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { blocksOf } from '../code-blocks.ts';
 import { servers, waitMillisMax } from './example.ts';
 
-const blocks = blocksOf('docs/tutorials/first-program.md');
+const blocks = blocksOf('docs/tutorials/jobs.md');
 const textOf = (wanted: string): string =>
   blocks.flatMap(({ language, text }) => (language === wanted ? [text] : [])).join('');
 
