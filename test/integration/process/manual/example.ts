@@ -2,7 +2,8 @@
  * Runs the programs of docs/examples against three real servers.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { findPython } from '../../../requirements.ts';
@@ -43,6 +44,13 @@ export async function withoutLeader<T>(
   await servers.start(leader);
   await servers.untilVoters(3);
   return result;
+}
+
+/** Runs Node.js with these servers as its targets. @returns what it has printed */
+export async function node(...words: readonly string[]): Promise<string> {
+  const env = { QUORATE_TARGETS: servers.all.map(({ address }) => address).join(',') };
+  const options = { env: { ...process.env, ...env }, timeout: waitMillisMax };
+  return (await promisify(execFile)(process.execPath, words, options)).stdout;
 }
 
 /** An example at work, and what it prints. */

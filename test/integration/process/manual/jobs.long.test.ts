@@ -3,22 +3,14 @@
  * servers, print what the page shows.
  */
 
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { blocksOf } from '../code-blocks.ts';
-import { servers, waitMillisMax } from './example.ts';
+import { node } from './example.ts';
 
 const blocks = blocksOf('docs/tutorials/jobs.md');
 const textOf = (wanted: string): string =>
   blocks.flatMap(({ language, text }) => (language === wanted ? [text] : [])).join('');
-
-async function node(...words: readonly string[]): Promise<string> {
-  const env = { QUORATE_TARGETS: servers.all.map(({ address }) => address).join(',') };
-  const options = { env: { ...process.env, ...env }, timeout: waitMillisMax };
-  return (await promisify(execFile)(process.execPath, words, options)).stdout;
-}
 
 test('the program prints what the page shows, and its dead letter can be retried', async () => {
   assert.is(await node('--input-type=module', '--eval', textOf('js')), textOf('text'));

@@ -58,8 +58,8 @@ async function follow(commands: readonly string[], directory: string): Promise<r
   return output.split(`${separator}\n`);
 }
 
-/** Applies a block to the file that its first line names: `ts` adds to the file, and `diff` replaces
- * lines. @returns the command that writes the file */
+/** Applies a block to the file that its first line names: `ts` adds to the file, and `diff`
+ * replaces lines. @returns the command that writes the file */
 function edit(files: Map<string, string>, { language, text }: CodeBlock): string {
   const name = /^ ?\/\/ ([\w.]+\.ts)\b/.exec(text)?.[1];
   assert.ok(name, `the block names no file:\n${text}`);
