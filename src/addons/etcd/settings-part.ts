@@ -51,7 +51,7 @@ const urls = listOf(
 const settings = {
   etcdListen: setting(listeners(etcdPort), [], {
     help: "also serve [etcd's API](etcd.md), [gRPC and JSON](grpc.md) here, such as `:2379`",
-    details: 'Without a host, 127.0.0.1',
+    details: 'The default host is 127.0.0.1',
   }),
   oldEtcdClients: setting(yesOrNo, 'no', {
     help: "also serve [Go's etcd clients 3.4 and 3.5.0](../guides/troubleshooting.md#an-old-etcd-client-fails)",
@@ -68,8 +68,12 @@ const settings = {
     help: "peer URLs that [etcd's `MemberList`](etcd.md#members) shows",
     byDefault: 'from `advertise`',
   }),
-  maxTxnOps: setting(whole(1, txnOpsMax), '128', { help: 'most operations in a transaction' }),
-  maxRequestBytes: setting(size(1, commandBytesMax), '1.5MiB', { help: 'largest write' }),
+  maxTxnOps: setting(whole(1, txnOpsMax), '128', {
+    help: "most operations in one of etcd's transactions",
+  }),
+  maxRequestBytes: setting(size(1, commandBytesMax), '1.5MiB', {
+    help: "largest write through etcd's API",
+  }),
   autoCompactionMode: setting(oneOf('mode', ['periodic', 'revision']), 'periodic', {
     help: 'how the leader compacts the history of keys',
   }),
@@ -81,7 +85,7 @@ const settings = {
   }),
   historyMib: setting(size(keyHistorySetting.least, keyHistorySetting.most, mebibyte), null, {
     help: '[limit of the history](etcd.md#history) of keys, if the policy sets none',
-    details: 'The leader puts it into the policy once the cluster is used',
+    details: 'The leader copies this value into the policy once the cluster is in use',
     byDefault: `the policy's ${keyHistorySetting.initial}`,
   }),
 };

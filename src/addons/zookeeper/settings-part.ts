@@ -19,22 +19,22 @@ const zooKeeperPort = 2181;
 const settings = {
   zookeeperListen: setting(listeners(zooKeeperPort), [], {
     help: "also serve ZooKeeper's clients here, such as `:2181`",
-    details: 'Without a host, 127.0.0.1',
+    details: 'The default host is 127.0.0.1',
   }),
   zookeeperOpen: setting(yesOrNo, 'no', {
     help: "serve ZooKeeper's clients [without secret or certificate](zookeeper.md#security)",
   }),
   zookeeperTimeoutMin: setting(duration(1000, 2 ** 31 - 1), '4s', {
-    help: 'shortest session timeout: `minSessionTimeout`',
+    help: "shortest session timeout, like ZooKeeper's `minSessionTimeout`",
   }),
   zookeeperTimeoutMax: setting(duration(1000, 2 ** 31 - 1), '40s', {
-    help: 'longest session timeout: `maxSessionTimeout`',
+    help: "longest session timeout, like ZooKeeper's `maxSessionTimeout`",
   }),
   zookeeperRequestBytesMax: setting(size(1024, 4_000_000), '1048575', {
-    help: 'longest request: `jute.maxbuffer`',
+    help: "largest request, like ZooKeeper's `jute.maxbuffer`",
   }),
   zookeeperSuperDigest: setting(text('user:hash', 'user:hash', /^[^:]*:[\w+/]{27}=$/), null, {
-    help: 'the `user:hash` that no ACL restricts: `superDigest`',
+    help: "the `user:hash` that no ACL restricts, like ZooKeeper's `superDigest`",
   }),
   zookeeperJaasFile: setting(file, null, {
     help: "ZooKeeper's JAAS file, with the users for SASL DIGEST-MD5",

@@ -73,7 +73,7 @@ async function askedServer({ options, connect, limits }: CommandContext) {
 const remove = command({
   description: 'remove a member from the cluster',
   parameters: { ...memberName, '--force': kind.flag('even if fewer than three voters are left') },
-  notes: 'It locks nobody out: the machine still has the secret, and can join again.',
+  notes: 'This does not lock the machine out: it still has the secret, and can join again.',
   examples: ['members remove server3', 'members remove server3 --force'],
   async run({ name, force }, { connect, limits, report }) {
     const client = await connect();
@@ -87,9 +87,9 @@ const drain = command({
   description: 'prepare a member for maintenance, and wait until it may stop',
   parameters: memberName,
   notes:
-    'Its leadership, its vote and its clients move away. Without a standby it keeps\n' +
-    'its vote, and a majority must remain. It stays drained until "members undrain",\n' +
-    'also after a restart.',
+    'The member hands over its leadership, its vote and its clients. If there is no\n' +
+    'standby, it keeps its vote, and the other voters must form a majority. It stays\n' +
+    'drained until "members undrain", even after a restart.',
   examples: ['members drain server3'],
   async run({ name }, { connect, limits, report }) {
     const client = await connect();

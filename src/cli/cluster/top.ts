@@ -24,7 +24,7 @@ const askMillis = 2000;
 export const top = command({
   description: 'show the busiest clients and prefixes of the cluster',
   parameters: {
-    '--sort <order>': oneOf(['requests', 'bytes', 'watches'])('what comes first', {
+    '--sort <order>': oneOf(['requests', 'bytes', 'watches'])('what to sort by', {
       default: 'requests',
     }),
     '--limit <rows>': kind.count(`rows in each table, up to ${topRowsMax}`, {

@@ -23,7 +23,7 @@ export const globalParameters = {
   '--secret-file <file>': kind.name(
     "file with the secret of the cluster (default: QUORATE_SECRET_FILE, or this account's)",
   ),
-  '--open': kind.flag('do without a secret, also between machines'),
+  '--open': kind.flag('use no secret, even between machines'),
   '--user <name>': kind.name('log in; asks for the password unless QUORATE_PASSWORD is set'),
   '--tls-ca <file>': kind.name("connect by TLS, and trust this authority's certificate"),
   '--tls-cert <file>': kind.name('log in with this client certificate'),

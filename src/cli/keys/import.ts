@@ -48,7 +48,7 @@ type Put = Extract<KeyAction, { readonly put: unknown }>;
 
 /** The command `import`. */
 export const importKeys = command({
-  description: 'write the keys of an export that do not exist',
+  description: 'write the keys of an export, except those that already exist',
   parameters,
   examples: ['import config.jsonl', 'import --overwrite < config.jsonl'],
   async run({ file, ...options }, context) {

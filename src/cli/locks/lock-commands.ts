@@ -40,7 +40,7 @@ const operatorOptions = {
   '--show': kind.flag('do not take part: list who holds it and who waits'),
   '--release': kind.flag('do not take part: take it away from its holder'),
   '--token <n>': kind.count('with --release: only if this fencing token holds it'),
-  '--etcd': kind.flag("the name is one of etcd's clients, as in etcdctl lock and elect"),
+  '--etcd': kind.flag("share the name with etcd's clients, such as etcdctl lock and elect"),
 };
 
 type OperatorValues = Values<typeof operatorOptions> & { readonly name: string };

@@ -35,7 +35,7 @@ const parameters = {
   '[data]': kind.data('the record'),
   '-c, --content <data>': kind.data('the record; "-" appends each line of standard input'),
   ...streamTo('append to'),
-  '--key <text>': kind.name('the entity that the record belongs to'),
+  '--key <text>': kind.name('the key of the record, such as the id of an order'),
   '--delay <time>': kind.age('workers get the record only after this time, such as 10m'),
   '--expect-seq <n>': kind.count('only if the first record gets this sequence number'),
   '--expect-last <seq>': kind.whole('only if this is the last record of --key; 0: it has none', {

@@ -82,7 +82,7 @@ const retry = command({
   parameters: {
     ...deadLetterSource,
     '--limit <n>': kind.count('retry only this many, the oldest first'),
-    '--to-all-groups': kind.flag('allow that other groups get these records a second time'),
+    '--to-all-groups': kind.flag('confirm that other groups get these records a second time'),
   },
   examples: ['group retry jobs workers', 'group retry jobs workers --limit 1'],
   async run({ deadLetters: deadLetterStream, ...given }, { connect, limits, report }) {

@@ -42,7 +42,7 @@ const workParameters = {
   '--concurrency <n>': kind.count('number of commands that run at once (default: 1)'),
   '--limit <n>': kind.count('stop after this many commands'),
   '--retry <time>': kind.age('delay after a failure; doubles each time (default: 1s)'),
-  '--deliveries <n>': kind.count('give up a record after this many (default: 5)'),
+  '--deliveries <n>': kind.count('give up a record after this many failed deliveries (default: 5)'),
   '--dead-letters <name>': kind.name(
     'stream for records that were given up (default: dead/QUEUE/GROUP)',
   ),

@@ -53,7 +53,7 @@ const nameParameters = {
   '--prefix': kind.flag('all names that begin like this'),
   '--all': kind.flag('all names of this kind', { conflicts: ['prefix'] }),
   '--on <kind>': oneOf(permissionKinds)('the kind of name', { default: 'keys' }),
-  '--methods <names>': kind.name('of a set of entities: only these, separated by commas', {
+  '--methods <names>': kind.name('for entities: only these methods, separated by commas', {
     conflicts: ['prefix', 'all'],
   }),
 };
@@ -66,10 +66,13 @@ const user = command({
       parameters: {
         ...userName,
         ...passwordOption,
-        '--certificate-only': kind.flag('it has no password, and needs a client certificate'),
+        '--certificate-only': kind.flag(
+          'the user gets no password, and needs a client certificate',
+        ),
       },
       examples: ['user add ann', 'user add app --certificate-only'],
-      notes: 'The user root leaves authentication as it is. Add it first to choose its password.',
+      notes:
+        'Adding the user root does not turn authentication on. Add root first to choose its password.',
       async run({ name, certificateOnly, passwordFile: file }, context) {
         const { isEnabled } = await authReport(context);
         if (certificateOnly) await send(context, { $case: 'addUser', value: { user: name } });
@@ -194,7 +197,8 @@ const role = command({
       description: 'take a permission from a role',
       parameters: { ...roleName, ...nameParameters },
       examples: ['role revoke shop --prefix shop/', 'role revoke app orders --on entities'],
-      notes: 'Of a set of entities it takes call and host, or with --methods only those methods.',
+      notes:
+        'For entities, it revokes both call and host. With --methods, it revokes only those methods.',
       run({ role, ...given }, context) {
         const all = rangesOf(namesOf(given), given.methods).map((permission) => ({
           role,

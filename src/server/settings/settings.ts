@@ -49,39 +49,43 @@ const server = {
   id: setting(name, 'server1', {
     short: 'i',
     help: 'name of this server',
-    details: 'Give each server its own: 1 to 64 letters, digits, `_`, `.`, `-`',
+    details: 'Give each server a different name, of 1 to 64 letters, digits, `_`, `.` or `-`',
   }),
   listen: setting(listener(portDefault), `127.0.0.1:${portDefault}`, {
     short: 'a',
     help: 'address for servers and clients',
-    details: '`0.0.0.0` is all interfaces, port 0 any free port',
+    details: '`0.0.0.0` means all interfaces, and port 0 means any free port',
   }),
   peers: setting(peers, [], {
     short: 'p',
     help: 'addresses of servers in the cluster to join',
-    details: `Without a port, ${portDefault}`,
+    details: `The default port is ${portDefault}`,
   }),
   peersSrv: setting(listOf(text('name', 'a DNS name', /^[\w.-]{1,253}$/), 8, 'names'), [], {
     help: 'DNS names whose [SRV records](#sources-of-peers) list peers',
-    details: 'Such as `_quorate._tcp.example.com`',
+    details: 'An example is `_quorate._tcp.example.com`',
   }),
   peersCommand: setting(shellCommand, null, {
     help: 'shell command that [prints addresses](#sources-of-peers) of peers',
   }),
   cluster: setting(name, null, {
     help: 'name of the cluster',
-    details: 'Servers with different names ignore each other',
-    byDefault: `that of its data directory or its \`peers\`, else \`${clusterNameDefault}\``,
+    details: 'Servers ignore each other if their cluster names differ',
+    byDefault: `the name in the data directory or at the \`peers\`, else \`${clusterNameDefault}\``,
   }),
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
-    details: '`srv`: as many as `peers-srv` has records. With 1, a server with peers only joins',
-    byDefault: 'the server and its `peers`, if all make the same set',
+    details:
+      '`srv` means as many as `peers-srv` has records. ' +
+      'With 1, a server that has peers creates no cluster, and only joins theirs',
+    byDefault: 'this server and its `peers`, if their lists of peers lead to each other',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',
     help: 'create a cluster without searching for one',
-    details: 'With `peers`, only if none of them is in one after 3 s. Use it for a single start',
+    details:
+      'If the server has `peers`, it waits 3 s, and creates the cluster only if none of them is in one. ' +
+      'Pass this for one start only',
   }),
   data: setting(directory, null, {
     help: '[data directory](data-directory.md)',
@@ -94,7 +98,7 @@ const server = {
   }),
   hostId: setting(name, null, {
     help: 'name of the machine; servers with the same one fail together',
-    details: 'Set it for virtual machines that share a physical one',
+    details: 'Give the same value to virtual machines that run on the same physical machine',
     byDefault: 'detected',
   }),
   role: setting(oneOf('role', serverRoles), 'any', {
@@ -104,29 +108,32 @@ const server = {
   }),
   tags: setting(tags, null, {
     help: '[tags](members.md#tags) that all members and clients see',
-    details: 'In a file, also a map',
+    details: 'In a YAML file, you can also write them as a map',
   }),
   leaveOnStop: setting(yesOrNo, 'no', {
     help: 'leave the cluster at each stop',
-    details: 'For servers whose [disks do not come back](../guides/operating.md#stop-a-server)',
+    details:
+      'Use this for servers that [lose their disk when they stop](../guides/operating.md#stop-a-server)',
   }),
 };
 
 const network = {
   advertise: setting(advertised, [], {
     help: 'addresses at which others reach this server',
-    details: 'At most 10. See [when to set it](../guides/operating.md#containers-and-nat)',
+    details:
+      'You can give up to 10. See [when to set it](../guides/operating.md#containers-and-nat)',
     byDefault: 'detected',
   }),
   mdns: setting(yesOrNo, 'yes', {
     help: 'search the local network for servers',
-    details: 'The server [joins their cluster](../guides/operating.md#create-a-cluster)',
+    details:
+      'A new server then [joins the cluster that it finds](../guides/operating.md#create-a-cluster)',
   }),
   allowHost: setting(listOf(text('name', 'a host name', /^[\w.-]{1,253}$/)), [], {
-    help: 'more names of this server that HTTP requests may use',
+    help: 'more host names under which HTTP requests may reach this server',
   }),
   hostWhitelist: setting(listOf(hostPattern), [], {
-    help: 'serve JSON only for these names, or `*` for all',
+    help: 'serve JSON only to requests for these host names, or `*` for all',
     details:
       'As in etcd, it applies to JSON and `/metrics` without TLS, ' +
       'and not to the console or to `metrics-listen`',
@@ -144,19 +151,23 @@ const security = {
   }),
   localAccounts: setting(accounts, [], {
     help: 'more [accounts of this machine](access.md#accounts-of-the-machine) that need no credentials',
-    details: 'Names or uids, or `all`. With `none`, root and its own account need credentials too',
+    details:
+      'Give names or uids, or `all`. ' +
+      "With `none`, even root and the server's own account need credentials",
     byDefault: "only root and the server's own",
   }),
   tls: setting(yesOrNo, 'no', {
     help: "use [TLS with the cluster's own certificates](../guides/security.md#tls) (`quorate cert new`)",
-    details: 'It needs a secret',
+    details: 'The cluster must have a secret',
   }),
   requireClientCert: setting(yesOrNo, 'no', {
-    help: "with `tls`, a password does not replace a client's certificate",
+    help: 'with `tls`, require a certificate even from clients that have a password',
   }),
   autoTls: setting(yesOrNo, 'no', {
     help: 'use TLS with a certificate that clients cannot verify',
-    details: 'Only without `tls` and `cert-file`. As in etcd, it only prevents eavesdropping',
+    details:
+      'It applies only without `tls` and `cert-file`. ' +
+      'As in etcd, it only prevents eavesdropping',
   }),
   certFile: setting(file, null, {
     help: 'certificate for TLS, as PEM',
@@ -211,22 +222,24 @@ const monitoring = {
 const elections = {
   electionTimeoutMin: setting(duration(10, 600_000), '300ms', {
     help: 'shortest time without a heartbeat before a follower starts an election',
-    details: 'At least 3 heartbeats. If processes pause, raise it on all servers',
+    details:
+      'It must be at least 3 times `heartbeat-interval`. ' +
+      'If your servers sometimes pause for longer, raise it on all of them',
   }),
   electionTimeoutMax: setting(duration(10, 600_000), '600ms', {
     help: 'longest time without a heartbeat before a follower starts an election',
-    details: 'Each follower chooses a random time between the two',
+    details: 'Each follower chooses a random time between the shortest and the longest',
   }),
   heartbeatInterval: setting(duration(1, 60_000), '50ms', {
     help: 'time between heartbeats of the leader',
     details:
-      'After 2 s without a write or read, 200 ms are added to it and to the election timeouts',
+      'When the cluster has had no write or read for 2 s, this time and the election timeouts grow by 200 ms',
   }),
   maxMissedHeartbeats: setting(whole(0, 1000), '0', {
     help: 'raise the election timeout to at least this many heartbeats',
   }),
   voters: setting(whole(1, 7), '5', {
-    help: 'maximum number of voters, odd',
+    help: 'maximum number of voters, which must be odd',
     details: 'The [membership policy](#membership-policy) overrides it',
   }),
   stabilisation: setting(duration(0, 3_600_000), '5s', {
@@ -239,7 +252,7 @@ const storage = {
   memoryBytesMax: setting(size(256 * mebibyte, 1e15), null, {
     help: '[memory](limits.md#memory-and-disk) from which a server derives its limits',
     details: 'We advise 512 MiB or more. Use the same value on all servers',
-    byDefault: "the container's limit, or half of the machine",
+    byDefault: "the container's limit, or half of the machine's memory",
   }),
   stateBytesMax: setting(size(0, 1e15), null, {
     help: '[quota](limits.md#memory-and-disk) for all stored data; 0: no limit',
@@ -273,7 +286,7 @@ const storage = {
   }),
   repair: setting(yesOrNo, 'yes', {
     help: '[rejoin](../guides/troubleshooting.md#repair) with an empty log if the log is damaged',
-    details: 'Otherwise such a server exits',
+    details: 'With `--no-repair`, such a server exits instead',
   }),
 };
 
@@ -284,7 +297,7 @@ const backups = {
   }),
   backupEvery: setting(duration(60_000, 31 * dayMillis), '6h', {
     help: 'time between full backups',
-    details: 'A restore applies the log since the last one',
+    details: 'A restore loads the last full backup, and then replays the log that follows it',
   }),
   backupRetention: setting(duration(60_000, 3660 * dayMillis), '7d', {
     help: 'how far back every moment can be restored',
@@ -294,10 +307,10 @@ const backups = {
   }),
   restoreFrom: setting(location, null, {
     help: 'backups from which empty servers [rebuild a lost cluster](../guides/backups.md#rebuild-a-lost-cluster), once',
-    details: 'With it, a server never creates an empty cluster',
+    details: 'A server with this setting never creates an empty cluster',
   }),
   restoreTo: setting(pointInTime, null, {
-    help: 'time or revision for `restore-from`',
+    help: 'time or revision that `restore-from` restores',
     byDefault: 'the end of the backups',
   }),
 };

@@ -6,7 +6,7 @@ import { command } from '../../../cli/common/command.ts';
 import { anyCluster, print, printJson } from '../../../cli/common/context.ts';
 
 export const consoleLink = command({
-  description: 'print a link to the web console; with a secret, it works once',
+  description: 'print a link to the web console; if the cluster has a secret, the link works once',
   examples: ['console', 'console -t localhost:5556'],
   async run(_given, { connect, limits, json }) {
     const client = await connect(anyCluster);

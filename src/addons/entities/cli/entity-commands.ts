@@ -25,7 +25,7 @@ const list = command({
     ...ofSet,
     '--prefix <text>': kind.name('only the ids that begin with this text'),
     '--limit <n>': kind.count('the size of the page, up to 1000 (default: 100)'),
-    '--after <id>': kind.name('begin behind this id, the last of the page before'),
+    '--after <id>': kind.name('begin after this id, the last one of the previous page'),
     '--stuck': kind.flag('only those with an old or failing call, alarm or send'),
     '--old <time>': kind.duration('like --stuck, with this age for "old" (default: 10s)'),
   },

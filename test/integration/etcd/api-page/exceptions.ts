@@ -60,10 +60,11 @@ export const testedElsewhere: Readonly<Record<string, readonly [string, string]>
   'StatusResponse.isLearner': cluster,
 };
 
-const limit = 'In a transaction, or if it is not sorted by key, a range has at most 100,000 keys.';
-const previous = 'A write fails if its previous values have more than 4 MiB.';
+const limit =
+  'A range returns at most 100,000 keys if it is inside a transaction, or is not sorted by key.';
+const previous = 'A write fails if it would return more than 4 MiB of previous values.';
 const memory =
-  "It is the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
+  "Both give the size of the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
 
 /** These work, but not always like etcd. */
 export const different: Readonly<Record<string, string>> = {
@@ -71,16 +72,18 @@ export const different: Readonly<Record<string, string>> = {
   'RequestOp.request_range': limit,
   'DeleteRange.prev_kv': previous,
   'WatchResponse.header':
-    'With old events, its revision is that of the last event, not the newest.',
-  'LeaseLeasesResponse.leases': 'They are sorted by ID, not by the time that is left.',
+    'In a response with past events, the header has the revision of the last event, not the newest revision of the store.',
+  'LeaseLeasesResponse.leases': 'The leases are sorted by ID, not by their remaining time.',
   'MemberAdd.peerURLs': 'The member is only announced. It has no vote until its server has joined.',
   'MemberPromote.ID': 'Quorate decides who votes. The call succeeds once the member has caught up.',
-  'MemberUpdate.peerURLs': 'It changes only the URLs that are listed.',
+  'MemberUpdate.peerURLs': 'The call changes only the URLs that `MemberList` shows.',
   'StatusResponse.dbSize': memory,
   'StatusResponse.dbSizeInUse': memory,
-  'HashResponse.hash': "It covers only the keys, and differs from etcd's.",
-  'HashKVResponse.hash': "It equals etcd's, except at the very revision of a compaction.",
-  'AuthenticateResponse.token': 'It is always a JWT that the cluster signs itself.',
+  'HashResponse.hash':
+    'The hash covers only the keys, and differs from the hash that etcd computes.',
+  'HashKVResponse.hash':
+    'The hash equals that of etcd, unless you ask for the very revision to which the store was compacted.',
+  'AuthenticateResponse.token': 'The token is always a JWT that the cluster signs itself.',
 };
 
 const noDowngrade = "Quorate has no older versions of etcd's storage.";

@@ -7,7 +7,8 @@ import { fieldsOf, innerMessages, rpcs } from './fields.ts';
 
 const head = `# etcd's API, field by field
 
-These are all RPCs of etcd 3.7. Each of their fields works as in etcd, unless it is listed.
+Use this page to check whether a call that your program makes works on Quorate. It names all RPCs of
+etcd 3.7. Each of their fields works as in etcd, unless the page has a note on that field.
 [Use etcd's clients](etcd.md#differences) has the differences that concern no single field.
 
 <!-- test/integration/etcd/api-page/api-page.long.test.ts writes this page, with REWRITE=1. -->
@@ -15,7 +16,7 @@ These are all RPCs of etcd 3.7. Each of their fields works as in etcd, unless it
 Tests use every field that works, and compare many calls with a running etcd 3.5. What
 [came with etcd 3.6 and 3.7](etcd.md#etcd-36-and-37) follows etcd's source, and was not compared
 with a running etcd. Tests compare \`RangeStream\` with Quorate's own \`Range\`. Neither Go's client
-3.7 nor the API server of Kubernetes 1.37, which lists with that call, has run on Quorate.
+3.7 nor the API server of Kubernetes 1.37, which uses that call, has run on Quorate.
 `;
 
 /**
