@@ -84,7 +84,8 @@ const server = {
     short: 'l',
     help: 'create a cluster without searching for one',
     details:
-      'If the server has `peers`, it waits 3 s, and creates the cluster only if none of them is in one. ' +
+      'If the server has `peers`, it waits 3 s, ' +
+      'and creates the cluster only if none of them is in one. ' +
       'Pass this for one start only',
   }),
   data: setting(directory, null, {
