@@ -1,8 +1,8 @@
 /**
  * The tutorials, as a reader follows them: all their commands run in one shell, and each block must
- * print what the page shows below it. There, … stands for any text within a line, and ⋮ for any
- * lines. Blocks of TypeScript are written to their files on the way, and their types are checked.
- * A block marked as bash installs the package, for which a link stands in here.
+ * print what the page shows below it. There, … stands for any text within a line. Blocks of
+ * TypeScript are written to their files on the way, and their types are checked. The one block that
+ * does not run is marked as bash: it installs the package, which this test does by a link.
  */
 
 // time limit: 300 s
@@ -25,10 +25,8 @@ const test = testWith(namespaces(...alone), tool('ip', 'lab'), tool('curl', 'sys
 const separator = '==== next block ====';
 
 function patternOf(shown: string): RegExp {
-  const lines = shown.split(/(?<=\n)/).map((line) => {
-    return line.trim() === '⋮' ? '(?:.*\n)*' : RegExp.escape(line).replaceAll('…', '.*');
-  });
-  return new RegExp(`^${lines.join('')}$`);
+  const escaped = RegExp.escape(shown.trimEnd());
+  return new RegExp(`^${escaped.replaceAll('…', '.*')}$`);
 }
 
 /** Runs `use` in a new project that has the package, with `quorate` in its directory `bin`. */
@@ -102,7 +100,7 @@ for (const page of pages) {
       const commands = steps.map(({ command }) => command);
       const outputs = await follow(commands, directory);
       for (const [at, { shown }] of steps.entries()) {
-        const output = `${outputs[at]?.trimEnd()}\n`;
+        const output = outputs[at]?.trimEnd() ?? '';
         if (shown !== undefined) assert.match(output, patternOf(shown), output);
       }
       const left = fs.readdirSync(join(directory, 'work'));
