@@ -137,10 +137,8 @@ test: program test-packages $(if $(ONLY)$(FAILED),$(for_long)) $(if $(COVERAGE),
 test: ## Run the tests, in two minutes; ONLY=raft/quorum runs those that match
 	@node test/run.ts $(test_flags)
 
-core_tests := core/counter $(addprefix unit/,base/ raft/ wire/ storage/ transport/ replica/ cluster/)
-
 test-core: program test-packages ## Run the short tests of the core: Raft, the log, gossip, membership
-	@node test/run.ts $(call flag,--jobs,$(JOBS)) --except .long. $(core_tests)
+	@node test/run.ts $(call flag,--jobs,$(JOBS)) --except .long. core/
 
 test-long: test-packages $(for_long) ## Run the other tests; bin/install-tools.sh installs what they need
 	@node test/run.ts --long $(test_flags)
@@ -156,7 +154,7 @@ check-types: install
 	$(TSC) -p tsconfig.json
 	$(TSC) -p docs/examples/tsconfig.json
 	$(TSC) -p src/tsconfig.pure.json
-	$(TSC) -p src/tsconfig.core.json
+	$(TSC) -p src/core/tsconfig.json
 
 check-lint: install
 	$(BIN)/biome ci
@@ -240,7 +238,7 @@ node_modules/.installed: package-lock.json
 
 # LMDB's prebuilt addon needs glibc 2.34. On an older Linux it is compiled, with the headers of the
 # installed Node.js if it has them. Clients need no addon, so a failure does not end the build.
-loads_addon := node -e "import('./src/storage/store/addon-path.ts').then((m) => m.addonPath())"
+loads_addon := node -e "import('./src/core/storage/store/addon-path.ts').then((m) => m.addonPath())"
 node_modules/.addon: node_modules/.installed
 	@$(loads_addon) 2>/dev/null && touch $@ && exit; \
 	$(MAKE) -s node_modules/.installed-library; \
@@ -273,7 +271,7 @@ dist/program/licenses.txt: dist/outputs.json node_modules/.installed-library bin
 
 fix: install ## Format the code, fix lint, update the tables of settings; nothing else changes files
 	@$(BIN)/biome check --write
-	@FIX=1 node test/unit/server/settings/settings.test.ts
+	@FIX=1 node test/unit/service/server/settings/settings.test.ts
 
 bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join,stream,reactions
 	@exec node test/bench/bench.ts

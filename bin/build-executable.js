@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { resolve } from 'node:path';
 import { build } from 'esbuild';
-import { addonPath } from '../dist/storage/store/addon-path.js';
+import { addonPath } from '../dist/core/storage/store/addon-path.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
 const directory = 'dist/executable';

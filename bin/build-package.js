@@ -30,7 +30,7 @@ copyTypes(`${adapter}.d.ts`);
 await commentSettings();
 copyTypesForRequire();
 const library = await bundle('index', 'dist/index.js', checkingNode);
-const thread = await bundle(threadMain, `dist/server/thread/${threadMain}.js`);
+const thread = await bundle(threadMain, `dist/service/server/thread/${threadMain}.js`);
 await bundleCommonJs();
 await bundleAdapter('esm', 'js');
 await bundleAdapter('cjs', 'cjs');
@@ -54,7 +54,7 @@ function copyTypes(path) {
 
 /** Turns the descriptions of the settings into doc comments, which editors show. */
 async function commentSettings() {
-  const settingsModule = 'dist/server/settings/settings.js';
+  const settingsModule = 'dist/service/server/settings/settings.js';
   const { settings, withoutLinks } = await import(pathToFileURL(settingsModule));
   const lacking = new Set(Object.keys(settings));
   const commented = (declaration, name) => {
@@ -64,7 +64,7 @@ async function commentSettings() {
     return `/** ${withoutLinks(comment)} */ ${declaration}`;
   };
   // The compiler writes the settings of the add-ons out in their list.
-  for (const file of ['server/settings/settings', 'addons/settings-parts']) {
+  for (const file of ['service/server/settings/settings', 'addons/settings-parts']) {
     const path = `${program}/types/${file}.d.ts`;
     const text = fs.readFileSync(path, 'utf8');
     fs.writeFileSync(path, text.replace(/\b(\w+): (?:import\(\S+\)\.)?Setting</g, commented));

@@ -23,7 +23,7 @@ process.chdir(resolve(import.meta.dirname, '..'));
 const begun = new Date();
 fs.mkdirSync('dist', { recursive: true });
 const [page] = await Promise.all([bundleConsole(), compileModules()]);
-const command = await bundle('main', 'dist/cli/main.js');
+const command = await bundle('main', 'dist/service/cli/main.js');
 fs.writeFileSync('dist/outputs.json', JSON.stringify({ ...command, ...page }));
 // make compares times, and an edit made during the build must be newer than this file.
 fs.utimesSync('dist/outputs.json', begun, begun);

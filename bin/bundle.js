@@ -118,11 +118,11 @@ function keepTogether({ onLoad, onResolve }, entryPoint) {
   onResolve({ filter: /^\./ }, ({ path, kind, importer, resolveDir }) => {
     const from = relative('.', importer);
     if (kind !== 'dynamic-import' || !from.startsWith('dist')) return undefined;
-    const isOfClient = /^dist.(?:addons.\w+.)?cli.(?!etcd|mirror|server)/.test(from);
+    const isOfClient = /^dist.(?:service|addons.\w+).cli.(?!etcd|mirror|server)/.test(from);
     const namespace = isOfClient ? 'with-client' : 'with-entry';
     return { path: relative('.', resolve(resolveDir, path)).replaceAll(sep, '/'), namespace };
   });
-  const reached = { 'with-entry': '', 'with-client': "import './dist/client/connect.js';" };
+  const reached = { 'with-entry': '', 'with-client': "import './dist/service/client/connect.js';" };
   for (const [namespace, more] of Object.entries(reached)) {
     onLoad({ filter: /./, namespace }, ({ path }) => ({
       contents: `import './${entryPoint}'; ${more} export * from './${path}';`,

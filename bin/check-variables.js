@@ -6,7 +6,7 @@
  * TEXT is the part of the Makefile that uses the known variables.
  */
 
-import { nearName } from '../src/base/text/near-name.ts';
+import { nearName } from '../src/core/base/text/near-name.ts';
 
 /** Variables that make only passes on to the program. */
 const passedOn = /^(QUORATE|XDG|AWS|OTEL|NODE)_/;

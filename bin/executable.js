@@ -13,8 +13,8 @@ let path;
 globalThis[Symbol.for('quorate.unpackAddon')] = unpackAddon;
 const isHelper = process.argv[2] === '-' && process.send !== undefined;
 if (!isHelper) void import('./quorate.js');
-else if (process.argv[3] === 'guard') void import('../dist/tools/guard/guard-main.js');
-else void import('../dist/storage/store/verifier-main.js');
+else if (process.argv[3] === 'guard') void import('../dist/service/tools/guard/guard-main.js');
+else void import('../dist/core/storage/store/verifier-main.js');
 
 /** Unpacks the addon into a private temporary directory, once. */
 function unpackAddon() {

@@ -24,7 +24,7 @@ if (Number.parseInt(node, 10) < nodeMin) {
   if (process.argv[2] === 'start') listenEarly();
   // A server writes only where its settings say.
   if (!wantsModules && !['start', 'etcd'].includes(process.argv[2])) cacheCompiledCode();
-  const modules = new URL('../dist/cli/main.js', import.meta.url);
+  const modules = new URL('../dist/service/cli/main.js', import.meta.url);
   // The published package does not have them.
   const main =
     wantsModules && builtin('fs').existsSync(modules) ? modules : '../dist/program/main.js';

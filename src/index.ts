@@ -13,20 +13,28 @@ export {
   type ErrorInfo,
   QuorateError,
   type Retry,
-} from './base/errors.ts';
-export type { Log, LogFields } from './base/log.ts';
-export type { Lease } from './client/calls/lease.ts';
-export type { Leadership, Lock } from './client/calls/lock-calls.ts';
-export type { Client } from './client/client.ts';
-export { connect } from './client/connect.ts';
-export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from './client/options.ts';
-export type * from './client/types/calls.ts';
-export type * from './client/types/fleet-shapes.ts';
-export type * from './client/types/group-shapes.ts';
-export type * from './client/types/key-shapes.ts';
-export type * from './client/types/member-shapes.ts';
-export type * from './client/types/top-shapes.ts';
-export { asJson, asText } from './client/values.ts';
+} from './core/base/errors.ts';
+export type { Log, LogFields } from './core/base/log.ts';
+export type { CertificateExpiry } from './core/wire/status/certificate-expiry.ts';
+export type { DiskFitness, Problem } from './core/wire/status/problems.ts';
+export type { Tags } from './core/wire/status/tags.ts';
+export type { Lease } from './service/client/calls/lease.ts';
+export type { Leadership, Lock } from './service/client/calls/lock-calls.ts';
+export type { Client } from './service/client/client.ts';
+export { connect } from './service/client/connect.ts';
+export type {
+  ConnectionEvent,
+  ConnectOptions,
+  LocalServer,
+  TlsOptions,
+} from './service/client/options.ts';
+export type * from './service/client/types/calls.ts';
+export type * from './service/client/types/fleet-shapes.ts';
+export type * from './service/client/types/group-shapes.ts';
+export type * from './service/client/types/key-shapes.ts';
+export type * from './service/client/types/member-shapes.ts';
+export type * from './service/client/types/top-shapes.ts';
+export { asJson, asText } from './service/client/values.ts';
 export type {
   AddResult,
   AppendOpResult,
@@ -41,8 +49,8 @@ export type {
   StreamState,
   StreamView,
   TxnResult,
-} from './model/data.ts';
-export type { LeaseId } from './model/lease-id.ts';
+} from './service/model/data.ts';
+export type { LeaseId } from './service/model/lease-id.ts';
 export type {
   BackupStatus,
   ClusterStatus,
@@ -64,13 +72,10 @@ export type {
   StreamRecord,
   Verdict,
   WhyReport,
-} from './proto/client/client-messages.ts';
-export type { ClusterMember, MemberEvent } from './proto/client/member-events.ts';
-export { createServer, type ServerOptions } from './server/embed.ts';
-export type { ReadyOptions } from './server/readiness.ts';
-export type { Server } from './server/server.ts';
-export type { ServerConfig } from './server/settings/config.ts';
-export type { ServerEnd, StopOptions } from './server/stopping.ts';
-export type { CertificateExpiry } from './wire/status/certificate-expiry.ts';
-export type { DiskFitness, Problem } from './wire/status/problems.ts';
-export type { Tags } from './wire/status/tags.ts';
+} from './service/proto/client/client-messages.ts';
+export type { ClusterMember, MemberEvent } from './service/proto/client/member-events.ts';
+export { createServer, type ServerOptions } from './service/server/embed.ts';
+export type { ReadyOptions } from './service/server/readiness.ts';
+export type { Server } from './service/server/server.ts';
+export type { ServerConfig } from './service/server/settings/config.ts';
+export type { ServerEnd, StopOptions } from './service/server/stopping.ts';

@@ -137,7 +137,10 @@ function longLines({ text }: SourceText): readonly string[] {
   return text.split('\n').flatMap((line, at) => {
     // One word of text or of a pattern cannot be broken without harm.
     const isLiteral = /^\s*(?:\w+: )?(['"`/]).*\1\w*[,;)\]]*$/.test(line);
-    return line.length > columnsMax && !isLiteral ? [`line ${at + 1}: ${line.length} columns`] : [];
+    // The formatter puts the import of one name on one line, however long its path is.
+    const isImport = /^import (?:type )?\{ [\w ]+ \} from /.test(line);
+    const isTooLong = line.length > columnsMax && !isLiteral && !isImport;
+    return isTooLong ? [`line ${at + 1}: ${line.length} columns`] : [];
   });
 }
 
@@ -147,8 +150,8 @@ const rules: readonly Rule[] = [
     over: code,
     faults: ({ text }) => (/^(?:#!.*\n)?\/\*\*\n \* \S/.test(text) ? [] : ['no header comment']),
     samples: [
-      { path: 'src/raft/x.ts', text: "import './y.ts';\n" },
-      { path: 'src/raft/x.ts', text: '// one line\nlet x = 1;\n' },
+      { path: 'src/core/raft/x.ts', text: "import './y.ts';\n" },
+      { path: 'src/core/raft/x.ts', text: '// one line\nlet x = 1;\n' },
     ],
   },
   {
@@ -186,7 +189,7 @@ const rules: readonly Rule[] = [
   },
   {
     says: "a thread or a process of Node is started so that it sends no messages of Node's own",
-    over: /^src\/(?!storage\/store\/start-helper\.ts$).*\.ts$/,
+    over: /^src\/(?!core\/storage\/store\/start-helper\.ts$).*\.ts$/,
     faults: ({ text }) =>
       linesWith(text, /\bnew Worker\(|\bfork\(|\bprocess\.execPath\b/, 'use start-helper.ts'),
     samples: ['new Worker(path);', 'fork(path);', 'spawn(process.execPath, []);'].map((text) => ({
@@ -260,7 +263,11 @@ const rules: readonly Rule[] = [
       const isVague = /^(?:utils?|helpers?|common|misc|shared|index)\./.test(name);
       return isVague && path !== 'src/index.ts' ? ['names no noun'] : [];
     },
-    samples: ['src/raft/utils.ts', 'src/raft/index.ts', 'src/raft/ConfChange.ts'].map((path) => ({
+    samples: [
+      'src/core/raft/utils.ts',
+      'src/core/raft/index.ts',
+      'src/core/raft/ConfChange.ts',
+    ].map((path) => ({
       path,
       text: '',
     })),
@@ -342,7 +349,7 @@ for (const rule of rules) {
 }
 
 test('the files are found', () => {
-  assert.ok(files.some((file) => file.path === 'src/base/errors.ts'));
+  assert.ok(files.some((file) => file.path === 'src/core/base/errors.ts'));
   assert.ok(files.some((file) => file.path === 'test/tidy.test.ts'));
 });
 

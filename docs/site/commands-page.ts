@@ -3,7 +3,7 @@
  */
 
 import type { Command } from 'commander';
-import { buildProgram } from '../../src/cli/program.ts';
+import { buildProgram } from '../../src/service/cli/program.ts';
 
 const columns = 80;
 

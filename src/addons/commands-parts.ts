@@ -2,7 +2,7 @@
  * The add-ons that have commands. cli/commands-part.ts has their interface.
  */
 
-import type { CommandsPart } from '../cli/commands-part.ts';
+import type { CommandsPart } from '../service/cli/commands-part.ts';
 import { consoleCommands } from './console/commands-part.ts';
 import { entityCommands } from './entities/commands-part.ts';
 import { etcdCommands } from './etcd/commands-part.ts';

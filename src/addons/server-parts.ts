@@ -3,7 +3,7 @@
  * server/server-part.ts has their interface.
  */
 
-import type { ServerPart } from '../server/server-part.ts';
+import type { ServerPart } from '../service/server/server-part.ts';
 import { consoleServer } from './console/server-part.ts';
 import { etcdServer } from './etcd/server-part.ts';
 import { zooKeeperServer } from './zookeeper/server-part.ts';

@@ -10,14 +10,14 @@ import * as assert from 'uvu/assert';
 import { addProfile, partOf, type Spent } from './cpu-profile.ts';
 
 const rows: readonly (readonly [url: string, name: string, part: string])[] = [
-  ['file:///a/dist/raft/core.js', 'step', 'raft'],
+  ['file:///a/dist/core/raft/core.js', 'step', 'raft'],
   ['file:///a/dist/index.js', '', 'index'],
   ['file:///a/test/bench/load.ts', 'x', 'bench'],
   ['file:///a/node_modules/@libp2p/noise/dist/src/crypto.js', 'x', 'Noise: encryption'],
   ['file:///a/node_modules/@libp2p/yamux/dist/src/stream.js', 'x', 'Yamux: streams'],
   ['file:///a/node_modules/libp2p/dist/src/x.js', 'x', 'libp2p, other'],
   ['wasm://wasm/0123', 'wasm-function[3]', 'Noise: encryption'],
-  ['file:///a/dist/transport/transport.js', 'x', 'transport'],
+  ['file:///a/dist/core/transport/transport.js', 'x', 'transport'],
   ['node:internal/crypto/cipher', 'x', 'Noise: encryption'],
   ['node:net', 'x', 'Node: sockets'],
   ['node:internal/timers', 'x', 'Node: timers, events, other'],
@@ -52,8 +52,8 @@ function frame(functionName: string, url: string): object {
 
 test('only samples between the two moments count, each until the next one', () => {
   const nodes = [
-    { id: 1, ...frame('step', 'file:///a/dist/raft/core.js') },
-    { id: 2, ...frame('put', 'file:///a/dist/state/machine.js') },
+    { id: 1, ...frame('step', 'file:///a/dist/core/raft/core.js') },
+    { id: 2, ...frame('put', 'file:///a/dist/service/state/machine.js') },
   ];
   const samples = { samples: [1, 1, 2, 1], timeDeltas: [0, 10, 20, 40] };
   const spent = spentIn({ nodes, ...samples }, 1005, 1060);

@@ -57,7 +57,7 @@ export function partOf(url: string, functionName: string): string {
   if (inPackage !== undefined) {
     return packages.find(([pattern]) => pattern.test(inPackage))?.[1] ?? 'libp2p, other';
   }
-  return /(?:dist|src|test)\/(\w+)(?:\/|\.)/.exec(url)?.[1] ?? 'other';
+  return /(?:dist|src|test)\/(?:core\/|service\/)?(\w+)(?:\/|\.)/.exec(url)?.[1] ?? 'other';
 }
 
 /**

@@ -5,10 +5,10 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { ZooKeeperClient } from '../../src/addons/zookeeper/migrate/zookeeper-client.ts';
-import { utf8Bytes } from '../../src/base/text/utf8.ts';
-import type { Lock } from '../../src/client/calls/lock-calls.ts';
-import type { Client } from '../../src/client/client.ts';
-import type { ConsumeOptions } from '../../src/client/types/group-shapes.ts';
+import { utf8Bytes } from '../../src/core/base/text/utf8.ts';
+import type { Lock } from '../../src/service/client/calls/lock-calls.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import type { ConsumeOptions } from '../../src/service/client/types/group-shapes.ts';
 
 /** One operation whose cost is measured. */
 export interface Operation {

@@ -9,7 +9,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { table } from '../../src/cli/text/table.ts';
+import { table } from '../../src/service/cli/text/table.ts';
 import { play, type Scene } from '../demo/scene.ts';
 import { counted } from '../demo/teller.ts';
 import { type Operation, type Subject, subjects } from './growth-subjects.ts';

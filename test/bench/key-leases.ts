@@ -4,7 +4,7 @@
  * is its client and renews as the library does: every third of a life, all leases at once.
  */
 
-import type { Client } from '../../src/client/client.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import type { Servers } from '../support/process/servers.ts';
 import { cpuSeconds } from './process-cost.ts';
 

@@ -5,9 +5,9 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { table } from '../../src/cli/text/table.ts';
-import type { Client } from '../../src/client/client.ts';
-import type { JobHandler } from '../../src/client/types/group-shapes.ts';
+import { table } from '../../src/service/cli/text/table.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import type { JobHandler } from '../../src/service/client/types/group-shapes.ts';
 import { counted } from '../demo/teller.ts';
 import { type Servers, within } from '../support/process/servers.ts';
 import { cpuSeconds } from './process-cost.ts';

@@ -4,8 +4,8 @@
 
 import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { Client } from '../../src/client/client.ts';
-import type { ConnectOptions } from '../../src/client/options.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import type { ConnectOptions } from '../../src/service/client/options.ts';
 import { type ClientOptions, type Connect, directoryKey, type LoadClient } from './load-client.ts';
 
 interface Library {

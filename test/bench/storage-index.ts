@@ -6,8 +6,8 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { ApplyMeta } from '../../src/state/commands/commands.ts';
-import { Machine } from '../../src/state/machine.ts';
+import type { ApplyMeta } from '../../src/service/state/commands/commands.ts';
+import { Machine } from '../../src/service/state/machine.ts';
 import { base } from '../support/storage/wal-fixture.ts';
 import { recordBytes } from './points.ts';
 

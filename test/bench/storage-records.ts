@@ -3,7 +3,7 @@
  * go on. All of it is in the page cache, so this measures the program and not the disk.
  */
 
-import type { Client } from '../../src/client/client.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import type { Scene } from '../demo/scene.ts';
 import { LoadProcess } from './load-process.ts';
 import { recordBytes } from './points.ts';

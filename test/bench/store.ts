@@ -10,7 +10,7 @@
 
 import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { table } from '../../src/cli/text/table.ts';
+import { table } from '../../src/service/cli/text/table.ts';
 import { play, type Scene } from '../demo/scene.ts';
 import { chosenOf, installedOf, inTurn, introduce } from './contenders.ts';
 import type { Contender } from './peers/cluster.ts';

@@ -6,11 +6,11 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { nodeClock } from '../../src/base/node-clock.ts';
-import { connect } from '../../src/client/connect.ts';
+import { nodeClock } from '../../src/core/base/node-clock.ts';
+import type { ClientStream } from '../../src/core/transport/transport.ts';
+import { encode } from '../../src/core/wire/protobuf.ts';
 import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.ts';
-import type { ClientStream } from '../../src/transport/transport.ts';
-import { encode } from '../../src/wire/protobuf.ts';
+import { connect } from '../../src/service/client/connect.ts';
 import type { ApiFront } from '../support/api/api-front.ts';
 import { call } from '../support/api/batch-line.ts';
 import { MemoryCluster } from '../support/client/memory-cluster.ts';

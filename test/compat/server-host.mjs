@@ -3,9 +3,9 @@
  * `quorate etcd` would give it. It is JavaScript and uses the build, so that it starts quickly.
  */
 
-import { createServer } from '../../dist/program/index.js';
 import { translateEtcdFlags } from '../../dist/addons/etcd/migrate/etcd-flags.js';
 import { EtcdSettings } from '../../dist/addons/etcd/migrate/etcd-settings.js';
+import { createServer } from '../../dist/program/index.js';
 
 const print = (fields, event) => console.error(event, JSON.stringify(fields));
 const log = { error: print, warn: print, info() {}, debug() {} };

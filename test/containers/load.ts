@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Client } from '../../src/client/client.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import { counted, type Reporter } from '../demo/teller.ts';
 import { differenceOf, ownRecords, type Witness } from '../demo/witness.ts';
 import { Writer } from '../demo/writer.ts';

@@ -4,17 +4,17 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { BaseDeps } from '../../src/base/base-deps.ts';
-import { rowCounter } from '../../src/machine/row-chunks.ts';
-import { firstVersion } from '../../src/machine/versions.ts';
-import type { Membership } from '../../src/raft/types.ts';
-import type { StoreDirectory } from '../../src/replica/checkpoints/open-state.ts';
-import { addState, type DataDirectory } from '../../src/replica/data-directory.ts';
-import type { Disk, DiskError } from '../../src/storage/disk/disk.ts';
-import { createWal, type OpenedWal, openWal } from '../../src/storage/log/open-wal.ts';
-import { openIncoming } from '../../src/storage/snapshots/incoming-files.ts';
-import { installSnapshot } from '../../src/storage/snapshots/installing.ts';
-import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.ts';
+import type { BaseDeps } from '../../src/core/base/base-deps.ts';
+import { rowCounter } from '../../src/core/machine/row-chunks.ts';
+import { firstVersion } from '../../src/core/machine/versions.ts';
+import type { Membership } from '../../src/core/raft/types.ts';
+import type { StoreDirectory } from '../../src/core/replica/checkpoints/open-state.ts';
+import { addState, type DataDirectory } from '../../src/core/replica/data-directory.ts';
+import type { Disk, DiskError } from '../../src/core/storage/disk/disk.ts';
+import { createWal, type OpenedWal, openWal } from '../../src/core/storage/log/open-wal.ts';
+import { openIncoming } from '../../src/core/storage/snapshots/incoming-files.ts';
+import { installSnapshot } from '../../src/core/storage/snapshots/installing.ts';
+import { SnapshotFiles } from '../../src/core/storage/snapshots/snapshot-files.ts';
 import { MemoryStore } from '../sim/env/memory-store.ts';
 import { type Counter, counterFormats, counters } from './counter.ts';
 

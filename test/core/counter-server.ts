@@ -4,14 +4,17 @@
  */
 
 import { hash } from 'node:crypto';
-import { silentLog } from '../../src/base/log.ts';
-import { Rng } from '../../src/base/rng.ts';
-import { defaultPolicy } from '../../src/cluster/membership/planner/policy.ts';
-import { ClusterNode, type ClusterNodeOptions } from '../../src/cluster/wiring/cluster-node.ts';
-import type { Executed, ReplyOf } from '../../src/machine/state-machine.ts';
-import { firstVersion } from '../../src/machine/versions.ts';
-import { raftOptionsDefault } from '../../src/raft/options.ts';
-import type { ReplicaOptions } from '../../src/replica/replica.ts';
+import { silentLog } from '../../src/core/base/log.ts';
+import { Rng } from '../../src/core/base/rng.ts';
+import { defaultPolicy } from '../../src/core/cluster/membership/planner/policy.ts';
+import {
+  ClusterNode,
+  type ClusterNodeOptions,
+} from '../../src/core/cluster/wiring/cluster-node.ts';
+import type { Executed, ReplyOf } from '../../src/core/machine/state-machine.ts';
+import { firstVersion } from '../../src/core/machine/versions.ts';
+import { raftOptionsDefault } from '../../src/core/raft/options.ts';
+import type { ReplicaOptions } from '../../src/core/replica/replica.ts';
 import { DiskContents } from '../sim/env/disk-contents.ts';
 import { faultless } from '../sim/env/faultless-network.ts';
 import { Network } from '../sim/env/network.ts';

@@ -10,19 +10,23 @@ import {
   type UnionOf,
   u64,
   union,
-} from '../../src/base/encoding/format.ts';
-import { coreCommands, coreReplies } from '../../src/machine/core-commands.ts';
-import { memberRows, policyRows } from '../../src/machine/core-rows.ts';
-import type { EntryMeta } from '../../src/machine/entry-meta.ts';
-import { Members } from '../../src/machine/members.ts';
-import { PolicySettings } from '../../src/machine/policy-settings.ts';
-import { rejected } from '../../src/machine/rejected.ts';
-import type { NeededEntries } from '../../src/machine/retention.ts';
-import { decodeChunk, RowChunks } from '../../src/machine/row-chunks.ts';
-import type { StateDigest } from '../../src/machine/state-digest.ts';
-import type { MachineFactory, StateHeader, StateMachine } from '../../src/machine/state-machine.ts';
-import { firstVersion, VersionActive } from '../../src/machine/versions.ts';
-import type { Configuration, ConfigurationAt } from '../../src/raft/types.ts';
+} from '../../src/core/base/encoding/format.ts';
+import { coreCommands, coreReplies } from '../../src/core/machine/core-commands.ts';
+import { memberRows, policyRows } from '../../src/core/machine/core-rows.ts';
+import type { EntryMeta } from '../../src/core/machine/entry-meta.ts';
+import { Members } from '../../src/core/machine/members.ts';
+import { PolicySettings } from '../../src/core/machine/policy-settings.ts';
+import { rejected } from '../../src/core/machine/rejected.ts';
+import type { NeededEntries } from '../../src/core/machine/retention.ts';
+import { decodeChunk, RowChunks } from '../../src/core/machine/row-chunks.ts';
+import type { StateDigest } from '../../src/core/machine/state-digest.ts';
+import type {
+  MachineFactory,
+  StateHeader,
+  StateMachine,
+} from '../../src/core/machine/state-machine.ts';
+import { firstVersion, VersionActive } from '../../src/core/machine/versions.ts';
+import type { Configuration, ConfigurationAt } from '../../src/core/raft/types.ts';
 
 const commands = { ...coreCommands, add: { code: 1, body: record({ amount: u64 }) } };
 const count = { code: 100, body: record({ count: u64 }) };

@@ -5,7 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { probeMulticast } from '../../src/tools/doctor/multicast.ts';
+import { probeMulticast } from '../../src/service/tools/doctor/multicast.ts';
 import {
   type ServerProcess,
   type Servers,

@@ -5,7 +5,7 @@
  * if all held.
  */
 
-import { table } from '../../src/cli/text/table.ts';
+import { table } from '../../src/service/cli/text/table.ts';
 import type { Servers } from '../support/process/servers.ts';
 import { play, type Scene } from './scene.ts';
 import { counted } from './teller.ts';

@@ -5,7 +5,7 @@
 
 import * as fs from 'node:fs';
 import { availableParallelism, loadavg } from 'node:os';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import type { ServerProcess, Servers, StartOptions } from '../support/process/servers.ts';
 import type { Scene } from './scene.ts';
 import { counted } from './teller.ts';

@@ -5,9 +5,9 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Client } from '../../src/client/client.ts';
-import type { GetOptions } from '../../src/client/types/key-shapes.ts';
-import type { KeyValue } from '../../src/model/data.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import type { GetOptions } from '../../src/service/client/types/key-shapes.ts';
+import type { KeyValue } from '../../src/service/model/data.ts';
 import type { Reporter } from './teller.ts';
 
 const key = 'colour';

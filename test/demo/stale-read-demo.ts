@@ -6,8 +6,8 @@
  * value. Exit code 0 only if no read gave what its words exclude.
  */
 
-import { table } from '../../src/cli/text/table.ts';
-import type { Client } from '../../src/client/client.ts';
+import { table } from '../../src/service/cli/text/table.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import type { Servers } from '../support/process/servers.ts';
 import { askPaused, ways } from './paused-leader.ts';
 import { play, type Scene } from './scene.ts';

@@ -3,8 +3,8 @@
  * records a server holds itself, by stale reads that no other server can answer in its place.
  */
 
-import type { Client } from '../../src/client/client.ts';
-import { connect } from '../../src/client/connect.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import { connect } from '../../src/service/client/connect.ts';
 import type { LogLine, ServerProcess, Servers } from '../support/process/servers.ts';
 
 /** An election that was won. */

@@ -4,8 +4,8 @@
  * not name the place that the record's number says.
  */
 
-import type { Client } from '../../src/client/client.ts';
-import type { AppendResult } from '../../src/client/types/calls.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import type { AppendResult } from '../../src/service/client/types/calls.ts';
 
 /** Appends on their way at once: enough that a kill always meets some. */
 const outstandingMax = 8;

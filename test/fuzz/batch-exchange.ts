@@ -6,11 +6,11 @@ import { connect } from 'node:http2';
 import type { Duplex } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
-import { batchResponseOf } from '../../src/proto/client/api.ts';
+import { decode, encode, type Writable } from '../../src/core/wire/protobuf.ts';
 import { BatchRequest, Session } from '../../src/proto/generated/quorate/v1/quorate.ts';
-import { batchHeaders } from '../../src/proto/grpc/batch-headers.ts';
-import { MessageSplitter, prefixOf } from '../../src/proto/grpc/message-splitter.ts';
-import { decode, encode, type Writable } from '../../src/wire/protobuf.ts';
+import { batchResponseOf } from '../../src/service/proto/client/api.ts';
+import { batchHeaders } from '../../src/service/proto/grpc/batch-headers.ts';
+import { MessageSplitter, prefixOf } from '../../src/service/proto/grpc/message-splitter.ts';
 import { joined } from './chance.ts';
 
 /** How long calls may wait before the client cancels them, milliseconds. */

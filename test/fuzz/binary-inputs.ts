@@ -5,13 +5,13 @@
 
 import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
-import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.ts';
 import {
   clientProtocol,
   clientTls,
   offerOf,
-} from '../../src/transport/network/client-encryption.ts';
-import { encode } from '../../src/wire/protobuf.ts';
+} from '../../src/core/transport/network/client-encryption.ts';
+import { encode } from '../../src/core/wire/protobuf.ts';
+import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.ts';
 import { RandomRequests } from '../support/zookeeper/random-requests.ts';
 import { helloFrame } from '../support/zookeeper/zk-client.ts';
 import { type Request, sized, encodeRequest as zkFrame } from '../support/zookeeper/zk-codec.ts';

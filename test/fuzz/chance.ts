@@ -3,7 +3,7 @@
  * content before the next one adds lengths. So the damage gets past the outer parsers.
  */
 
-import { Rng } from '../../src/base/rng.ts';
+import { Rng } from '../../src/core/base/rng.ts';
 import { changed } from '../support/codecs/fuzz.ts';
 
 /** Texts that parsers treat specially. */

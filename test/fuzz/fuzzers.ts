@@ -6,10 +6,10 @@
  */
 
 import { createContext, Script } from 'node:vm';
-import { silentLog } from '../../src/base/log.ts';
-import { nodeClock } from '../../src/base/node-clock.ts';
-import { nodeLogins } from '../../src/server/auth/node-logins.ts';
-import { decode, ProtobufError } from '../../src/wire/protobuf.ts';
+import { silentLog } from '../../src/core/base/log.ts';
+import { nodeClock } from '../../src/core/base/node-clock.ts';
+import { decode, ProtobufError } from '../../src/core/wire/protobuf.ts';
+import { nodeLogins } from '../../src/service/server/auth/node-logins.ts';
 import * as binary from './binary-inputs.ts';
 import { Chance } from './chance.ts';
 import { FuzzedServer, type Input, type Protection, type Way } from './fuzzed-server.ts';

@@ -7,13 +7,13 @@ import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
 import { calls } from '../../src/addons/console/backend/console-front.ts';
 import { etcdApiOf } from '../../src/addons/etcd/server-part.ts';
-import type { Backend } from '../../src/api/common/api.ts';
-import type { Method } from '../../src/api/grpc/methods.ts';
-import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.ts';
-import { quorateApi } from '../../src/api/quorate/quorate-api.ts';
-import { descriptors } from '../../src/proto/descriptors.ts';
-import type { ServerConfig } from '../../src/server/settings/config.ts';
-import type { MessageType } from '../../src/wire/protobuf.ts';
+import type { MessageType } from '../../src/core/wire/protobuf.ts';
+import type { Backend } from '../../src/service/api/common/api.ts';
+import type { Method } from '../../src/service/api/grpc/methods.ts';
+import { bytesOf, jsonOf as messageJson } from '../../src/service/api/http/json-messages.ts';
+import { quorateApi } from '../../src/service/api/quorate/quorate-api.ts';
+import { descriptors } from '../../src/service/proto/descriptors.ts';
+import type { ServerConfig } from '../../src/service/server/settings/config.ts';
 import {
   frame,
   frameFlag,

@@ -6,9 +6,9 @@
 import { createRequire } from 'node:module';
 import type { PeerInfo } from '@libp2p/interface';
 import { mdns } from '@libp2p/mdns';
-import { parseAddress } from '../../src/base/encoding/addresses.ts';
-import { Sightings, serviceTag } from '../../src/transport/libp2p/mdns.ts';
-import { quietLogger } from '../../src/transport/libp2p/patches/quiet-logger.ts';
+import { parseAddress } from '../../src/core/base/encoding/addresses.ts';
+import { Sightings, serviceTag } from '../../src/core/transport/libp2p/mdns.ts';
+import { quietLogger } from '../../src/core/transport/libp2p/patches/quiet-logger.ts';
 import { type Chance, joined } from './chance.ts';
 
 /** The parser that the package uses. */

@@ -3,11 +3,11 @@
  * yet in the DNS. Servers and clients find each other without further settings.
  */
 
-// Left to the soak, because test/unit/transport covers the choice of addresses.
+// Left to the soak, because test/unit/core/transport covers the choice of addresses.
 // time limit: 600 s
 
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import { ipv6, testWith, tool } from '../requirements.ts';
 import { eventually } from '../support/process/eventually.ts';
 import type { LogLine } from '../support/process/servers.ts';

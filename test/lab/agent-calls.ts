@@ -4,7 +4,7 @@
  * Each call has one answer.
  */
 
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import type { StreamOperation } from '../sim/checkers/stream-history.ts';
 
 /** A load: clients append to one stream at a constant rate, despite faults, and read its end. */

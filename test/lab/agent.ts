@@ -5,8 +5,8 @@
 
 import * as dgram from 'node:dgram';
 import * as net from 'node:net';
-import type { Client } from '../../src/client/client.ts';
-import type { ConnectOptions } from '../../src/client/options.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import type { ConnectOptions } from '../../src/service/client/options.ts';
 import type { Answer } from '../support/process/called-process.ts';
 import type { AgentAsk, AgentCalls } from './agent-calls.ts';
 import { Flood } from './flood.ts';

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Client } from '../../src/client/client.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import { nowMicros } from './agent-calls.ts';
 import type { ApplicationOrder, Write } from './application.ts';
 import type { Connect } from './load.ts';

@@ -5,7 +5,7 @@
 
 import { randomInt, randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { Rng } from '../../src/base/rng.ts';
+import { Rng } from '../../src/core/base/rng.ts';
 import type * as Library from '../../src/index.ts';
 import { type Account, type BankMethods, bankOf } from '../support/client/bank.ts';
 import { audit, dueTimes } from '../support/client/bank-audit.ts';

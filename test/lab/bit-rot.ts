@@ -4,7 +4,7 @@
  */
 
 import * as fs from 'node:fs';
-import type { Rng } from '../../src/base/rng.ts';
+import type { Rng } from '../../src/core/base/rng.ts';
 
 /** Flips this share of the bits of every file below a directory whose path there `isHit` accepts.
  * @returns the number of flipped bits. Skips files that a running server removes meanwhile. */

@@ -4,7 +4,7 @@
  * records in which windows of 100 ms an append was acknowledged.
  */
 
-import type { Client } from '../../src/client/client.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import { Histogram } from '../bench/histogram.ts';
 import { type FloodOrder, type FloodResult, nowMicros } from './agent-calls.ts';
 import { windowMicros } from './history.ts';

@@ -3,7 +3,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import type { Lab } from './lab.ts';
 
 /** Asserts that clients read exactly these records, and that each running server has them too after

@@ -5,7 +5,7 @@
 
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import { within } from '../support/process/servers.ts';
 import { AgentProcess } from './agent-process.ts';
 import { removeDisks, thawDisks } from './disks.ts';

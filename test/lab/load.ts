@@ -6,8 +6,8 @@
  * appended.
  */
 
-import type { Client } from '../../src/client/client.ts';
-import type { ConnectOptions } from '../../src/client/options.ts';
+import type { Client } from '../../src/service/client/client.ts';
+import type { ConnectOptions } from '../../src/service/client/options.ts';
 import type { StreamCall, StreamOperation, StreamReply } from '../sim/checkers/stream-history.ts';
 import { type LoadOrder, nowMicros } from './agent-calls.ts';
 

@@ -4,7 +4,7 @@
  */
 
 import * as fs from 'node:fs';
-import { mebibyte } from '../../src/base/text/units.ts';
+import { mebibyte } from '../../src/core/base/text/units.ts';
 import { type Requirement, succeeds } from '../requirements.ts';
 
 /** Where the lab creates its groups, and the names of their files. */

@@ -9,7 +9,7 @@
 
 import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import { testWith } from '../requirements.ts';
 import { useShortTimeouts } from '../support/server/election-timeouts.ts';
 import { Application } from './application.ts';

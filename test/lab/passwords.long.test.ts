@@ -8,7 +8,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { newSecretText } from '../../src/transport/network/network-secret.ts';
+import { newSecretText } from '../../src/core/transport/network/network-secret.ts';
 import { testWith } from '../requirements.ts';
 import { inLab } from './lab.ts';
 import { labRequirements } from './lab-requirements.ts';

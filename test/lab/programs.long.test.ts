@@ -8,8 +8,8 @@
 
 import * as assert from 'uvu/assert';
 import type { MemberEvent } from '../../src/index.ts';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
-import { machineVersions } from '../../src/state/versions.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
+import { machineVersions } from '../../src/service/state/versions.ts';
 import { testWith } from '../requirements.ts';
 import { sample } from '../soak.ts';
 import { type Entry, JoinedProgram, now } from '../support/fleet/fleet-member.ts';

@@ -31,7 +31,7 @@ const storeFactor = 10;
 /** Checkpoints are frequent, or the stores would be empty. */
 const flags = ['--snapshot-entries', '200', '--stabilisation', '300'];
 
-/** One of so many starts after kills verifies the store (src/storage/store/start-count.ts). */
+/** One of so many starts after kills verifies the store (src/core/storage/store/start-count.ts). */
 const startsPerVerification = 4;
 
 /** Time from the bit flips to the kill, milliseconds. Damage in the very last batch before a crash

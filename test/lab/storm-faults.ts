@@ -4,8 +4,8 @@
  * the storm continues with the same number of servers.
  */
 
-import type { Rng } from '../../src/base/rng.ts';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { Rng } from '../../src/core/base/rng.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import type { Lab } from './lab.ts';
 import type { LabServer } from './lab-server.ts';
 

@@ -4,7 +4,7 @@
  * of every trial.
  */
 
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import { nowMicros } from './agent-calls.ts';
 import type { Lab } from './lab.ts';
 import {

@@ -5,7 +5,7 @@
  * with the answer to each request.
  */
 
-import { connect } from '../../src/client/connect.ts';
+import { connect } from '../../src/service/client/connect.ts';
 import { connectEtcd } from '../bench/peers/etcd-client.ts';
 import { connectZooKeeper } from '../bench/peers/zookeeper-client.ts';
 import { within } from '../support/process/servers.ts';

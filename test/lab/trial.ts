@@ -7,7 +7,7 @@
  * `powercuts.ts`, `rot.ts`) are drawn from a seed, but their exact timing depends on the machine.
  */
 
-import { Rng } from '../../src/base/rng.ts';
+import { Rng } from '../../src/core/base/rng.ts';
 import type { StreamOperation } from '../sim/checkers/stream-history.ts';
 import { nowMicros } from './agent-calls.ts';
 import {

@@ -4,7 +4,7 @@
  * of the policy are the defaults. The clients are beside the servers of zone a.
  */
 
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import type { Lab } from './lab.ts';
 import type { LabServer } from './lab-server.ts';
 

@@ -9,7 +9,7 @@
  */
 
 import * as os from 'node:os';
-import type { ClusterStatus } from '../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../src/service/proto/client/client-messages.ts';
 import { nowMicros } from './agent-calls.ts';
 import { type Busy, busySince, busyText } from './busy.ts';
 import { Disk } from './disks.ts';

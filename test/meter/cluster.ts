@@ -11,24 +11,24 @@ import type { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { etcdApiOf } from '../../src/addons/etcd/server-part.ts';
-import { ClientMemory } from '../../src/api/admission/client-memory.ts';
-import { GrpcFront } from '../../src/api/http/grpc-front.ts';
-import { quorateApi } from '../../src/api/quorate/quorate-api.ts';
-import { silentLog as log } from '../../src/base/log.ts';
-import type { Meters } from '../../src/base/metrics/meters.ts';
-import { Rng } from '../../src/base/rng.ts';
-import { mebibyte } from '../../src/base/text/units.ts';
-import { type Client, connectWith } from '../../src/client/connect.ts';
-import { BatchStream } from '../../src/client/connection/batch-stream.ts';
-import { resolveOptions } from '../../src/client/options.ts';
-import { tokenKeyBytes } from '../../src/model/limits.ts';
-import { guardedClock } from '../../src/replica/checkpoints/guarded-store.ts';
-import { nodeLogins } from '../../src/server/auth/node-logins.ts';
-import type { OpenDirectory } from '../../src/server/data-directory/data-directory.ts';
-import { readConfig, type ServerConfig } from '../../src/server/settings/config.ts';
-import { policyOf, replicaOptions } from '../../src/server/settings/replica-options.ts';
-import type { ReplicaApi } from '../../src/serving/api.ts';
-import type { Permission } from '../../src/state/commands/auth-commands.ts';
+import { silentLog as log } from '../../src/core/base/log.ts';
+import type { Meters } from '../../src/core/base/metrics/meters.ts';
+import { Rng } from '../../src/core/base/rng.ts';
+import { mebibyte } from '../../src/core/base/text/units.ts';
+import { guardedClock } from '../../src/core/replica/checkpoints/guarded-store.ts';
+import { ClientMemory } from '../../src/service/api/admission/client-memory.ts';
+import { GrpcFront } from '../../src/service/api/http/grpc-front.ts';
+import { quorateApi } from '../../src/service/api/quorate/quorate-api.ts';
+import { type Client, connectWith } from '../../src/service/client/connect.ts';
+import { BatchStream } from '../../src/service/client/connection/batch-stream.ts';
+import { resolveOptions } from '../../src/service/client/options.ts';
+import { tokenKeyBytes } from '../../src/service/model/limits.ts';
+import { nodeLogins } from '../../src/service/server/auth/node-logins.ts';
+import type { OpenDirectory } from '../../src/service/server/data-directory/data-directory.ts';
+import { readConfig, type ServerConfig } from '../../src/service/server/settings/config.ts';
+import { policyOf, replicaOptions } from '../../src/service/server/settings/replica-options.ts';
+import type { ReplicaApi } from '../../src/service/serving/api.ts';
+import type { Permission } from '../../src/service/state/commands/auth-commands.ts';
 import { SimProcess } from '../sim/env/sim-process.ts';
 import { LocalNetwork, type UncheckedServer } from '../sim/env/unchecked-server.ts';
 import { calmSwarm } from '../sim/scenarios/many-servers.ts';
@@ -79,7 +79,7 @@ function steadySwarm(): Swarm {
   };
 }
 
-/** The front end of a running server, as src/server/fronts.ts makes it. */
+/** The front end of a running server, as src/service/server/fronts.ts makes it. */
 function frontOf(server: UncheckedServer): GrpcFront {
   const clock = guardedClock(server.process as SimProcess, log);
   const meters = server.meters as Meters;

@@ -4,8 +4,8 @@
  */
 
 import { Duplex } from 'node:stream';
-import type { Clock } from '../../src/base/clock.ts';
-import { batchProtocol } from '../../src/transport/port/client-path.ts';
+import type { Clock } from '../../src/core/base/clock.ts';
+import { batchProtocol } from '../../src/core/transport/port/client-path.ts';
 
 /** One end of the connection. Each write arrives in one piece, and no buffer is ever full. */
 export class MemorySocket extends Duplex {

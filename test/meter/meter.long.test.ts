@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { joinBytes } from '../../src/base/encoding/join-bytes.ts';
+import { joinBytes } from '../../src/core/base/encoding/join-bytes.ts';
 import { deviations, recordedFigures } from './figures.ts';
 import { costOf, type Load, loads } from './loads.ts';
 import { operations } from './operations.ts';

@@ -4,9 +4,14 @@
  * worked out once. A state of the world is then a few numbers.
  */
 
-import { assert } from '../../src/base/assert.ts';
-import type { Message } from '../../src/raft/messages.ts';
-import { type Configuration, type LogBase, type MemberId, noMember } from '../../src/raft/types.ts';
+import { assert } from '../../src/core/base/assert.ts';
+import type { Message } from '../../src/core/raft/messages.ts';
+import {
+  type Configuration,
+  type LogBase,
+  type MemberId,
+  noMember,
+} from '../../src/core/raft/types.ts';
 import { type Action, isEnabled, type ModelServer } from './model-server.ts';
 import { stateOf } from './plain-core.ts';
 import { type Hashes, hashesOf } from './state-hash.ts';

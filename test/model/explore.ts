@@ -5,8 +5,8 @@
  * bootstrap members are one.
  */
 
-import type { LogBase, MemberChange, MemberId } from '../../src/raft/types.ts';
-import { bootstrapMembers } from '../unit/raft/checker.ts';
+import type { LogBase, MemberChange, MemberId } from '../../src/core/raft/types.ts';
+import { bootstrapMembers } from '../unit/core/raft/checker.ts';
 import { Automata, type LocalState, type Prefix, prefixAt, type SentMessage } from './automata.ts';
 import {
   commitFault,

@@ -3,9 +3,9 @@
  * the world knew, and says what broke, or null.
  */
 
-import { majority } from '../../src/raft/configuration/quorum.ts';
-import type { Message } from '../../src/raft/messages.ts';
-import type { Configuration } from '../../src/raft/types.ts';
+import { majority } from '../../src/core/raft/configuration/quorum.ts';
+import type { Message } from '../../src/core/raft/messages.ts';
+import type { Configuration } from '../../src/core/raft/types.ts';
 import { type LocalState, type Prefix, prefixAt } from './automata.ts';
 
 /** Log matching: equal index and term, equal prefix. */

@@ -4,11 +4,11 @@
  * timer runs out, a leader is forgotten or resigns whenever an action reports it.
  */
 
-import { RaftCore } from '../../src/raft/core.ts';
-import type { Effect } from '../../src/raft/effects.ts';
-import type { Input } from '../../src/raft/inputs.ts';
-import type { Message } from '../../src/raft/messages.ts';
-import { raftOptionsDefault } from '../../src/raft/options.ts';
+import { RaftCore } from '../../src/core/raft/core.ts';
+import type { Effect } from '../../src/core/raft/effects.ts';
+import type { Input } from '../../src/core/raft/inputs.ts';
+import type { Message } from '../../src/core/raft/messages.ts';
+import { raftOptionsDefault } from '../../src/core/raft/options.ts';
 import type {
   ConfigurationAt,
   Entry,
@@ -17,7 +17,7 @@ import type {
   MemberChange,
   MemberId,
   TermRun,
-} from '../../src/raft/types.ts';
+} from '../../src/core/raft/types.ts';
 import { copyCore, stateOf } from './plain-core.ts';
 
 /** What may happen to a server. */

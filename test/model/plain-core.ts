@@ -5,12 +5,12 @@
  * `unknownFields` speak, so that no new field is forgotten in the comparison.
  */
 
-import type { RaftCore } from '../../src/raft/core.ts';
-import type { LeaderReads } from '../../src/raft/reads/read-queue.ts';
-import { Leading } from '../../src/raft/replication/leading.ts';
-import type { RaftLog } from '../../src/raft/replication/log.ts';
-import type { Progress } from '../../src/raft/replication/progress.ts';
-import type { CoreState } from '../../src/raft/state.ts';
+import type { RaftCore } from '../../src/core/raft/core.ts';
+import type { LeaderReads } from '../../src/core/raft/reads/read-queue.ts';
+import { Leading } from '../../src/core/raft/replication/leading.ts';
+import type { RaftLog } from '../../src/core/raft/replication/log.ts';
+import type { Progress } from '../../src/core/raft/replication/progress.ts';
+import type { CoreState } from '../../src/core/raft/state.ts';
 
 /** A write that was given out and not answered. */
 interface PlainWrite {

@@ -1,6 +1,6 @@
 /**
  * Makes the private fields of the core plain ones as its sources are loaded (mutants/source-hooks):
- * `#name` becomes `_name` in every file of src/raft, and in the generator.
+ * `#name` becomes `_name` in every file of src/core/raft, and in the generator.
  */
 
 import { readdirSync } from 'node:fs';
@@ -8,14 +8,16 @@ import type { SourcePatch } from '../mutants/source-patch.ts';
 
 /** The patches; `mutant`: one more, to see that the model finds it. */
 export function plainPatches(mutant: SourcePatch | null = null): readonly SourcePatch[] {
-  const directory = new URL('../../src/raft/', import.meta.url);
+  const directory = new URL('../../src/core/raft/', import.meta.url);
   const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.endsWith('.ts'),
   );
-  const plain = [...files.map((name) => `src/raft/${name}`), 'src/base/rng.ts'].map((file) => ({
-    file,
-    pattern: '#([a-zA-Z]\\w*)',
-    to: '_$1',
-  }));
+  const plain = [...files.map((name) => `src/core/raft/${name}`), 'src/core/base/rng.ts'].map(
+    (file) => ({
+      file,
+      pattern: '#([a-zA-Z]\\w*)',
+      to: '_$1',
+    }),
+  );
   return mutant === null ? plain : [mutant, ...plain];
 }

@@ -5,7 +5,7 @@
  * STATES=n and SECONDS=n bound each world.
  */
 
-import { bootstrapMembers } from '../unit/raft/checker.ts';
+import { bootstrapMembers } from '../unit/core/raft/checker.ts';
 import { Exploration, type Findings } from './explore.ts';
 import { ModelServer } from './model-server.ts';
 import { unknownFields } from './plain-core.ts';

@@ -4,9 +4,9 @@
  * servers can be told to be one. Of time nothing is left but what the present tick has done.
  */
 
-import type { Message } from '../../src/raft/messages.ts';
-import type { Leading } from '../../src/raft/replication/leading.ts';
-import type { Configuration, Entry, MemberId } from '../../src/raft/types.ts';
+import type { Message } from '../../src/core/raft/messages.ts';
+import type { Leading } from '../../src/core/raft/replication/leading.ts';
+import type { Configuration, Entry, MemberId } from '../../src/core/raft/types.ts';
 import type { ModelServer } from './model-server.ts';
 import { type PlainLog, type PlainProgress, stateOf } from './plain-core.ts';
 

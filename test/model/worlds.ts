@@ -3,7 +3,7 @@
  * generous in one thing and sparing in the others.
  */
 
-import type { MemberChange } from '../../src/raft/types.ts';
+import type { MemberChange } from '../../src/core/raft/types.ts';
 import type { Bounds } from './explore.ts';
 
 /** Any bootstrap member gives way to member 4, which begins as a learner: three voters before and

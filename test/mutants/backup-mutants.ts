@@ -8,18 +8,18 @@ export const backupMutants: readonly Mutant[] = [
   // Backups
   {
     name: 'log-gone-under-a-backup',
-    file: 'src/replica/compaction/compactor.ts',
+    file: 'src/core/replica/compaction/compactor.ts',
     from: 'this.#deps = deps;',
     to: 'this.#deps = { ...deps, isHeld: () => false };',
     killer: {
-      file: 'unit/replica/compaction/compactor.test.ts',
+      file: 'unit/core/replica/compaction/compactor.test.ts',
       test: 'while someone reads the log',
     },
     why: 'a compaction deletes records that a running backup still needs',
   },
   {
     name: 'backup-named-with-records-missing',
-    file: 'src/tools/backup/backup.ts',
+    file: 'src/service/tools/backup/backup.ts',
     from: '  if (missing !== null) {\n',
     to: '  if (missing === undefined) {\n',
     killer: {
@@ -30,7 +30,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'saves-share-temporary-file',
-    file: 'src/tools/backup/save-file.ts',
+    file: 'src/service/tools/backup/save-file.ts',
     from: 'randomBytes(4)',
     to: 'randomBytes(0)',
     killer: { file: 'integration/server/backup.long.test.ts', test: 'two saves to one name' },
@@ -38,7 +38,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'old-backups-deleted-first',
-    file: 'src/tools/backup/continuous/shipper.ts',
+    file: 'src/service/tools/backup/continuous/shipper.ts',
     from: '      await withBackup(async (file, point) => {\n',
     to: "      await folder.prune(await folder.files('full'), 0);\n      await withBackup(async (file, point) => {\n",
     killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'the retention keeps' },
@@ -46,7 +46,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'wrong-clock-deletes-the-backups',
-    file: 'src/tools/backup/continuous/retention.ts',
+    file: 'src/service/tools/backup/continuous/retention.ts',
     from: 'Math.min(first, fulls.length - scheduled)',
     to: 'first',
     killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'the retention keeps' },
@@ -54,7 +54,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'shipper-begins-at-the-end',
-    file: 'src/tools/backup/continuous/shipper.ts',
+    file: 'src/service/tools/backup/continuous/shipper.ts',
     from: '    if (newest === undefined) {',
     to: '    if (newest === undefined || fulls.length > 0) {',
     killer: {
@@ -65,7 +65,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'failed-upload-counts-as-shipped',
-    file: 'src/tools/backup/continuous/shipper.ts',
+    file: 'src/service/tools/backup/continuous/shipper.ts',
     from: '      await this.#deps.folder.putLog(',
     to: '      this.#position = { index, revision, entry };\n      await this.#deps.folder.putLog(',
     killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'after a short outage' },
@@ -75,7 +75,7 @@ export const backupMutants: readonly Mutant[] = [
   // Restores
   {
     name: 'copy-restored-into-the-original',
-    file: 'src/tools/backup/continuous/recovery.ts',
+    file: 'src/service/tools/backup/continuous/recovery.ts',
     from: 'shared !== undefined && (',
     to: 'shared === null && (',
     killer: {
@@ -86,7 +86,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'restore-ends-silently-at-a-gap',
-    file: 'src/tools/backup/continuous/recovery.ts',
+    file: 'src/service/tools/backup/continuous/recovery.ts',
     from: 'if (index < end) fail(',
     to: 'if (index < 0) fail(',
     killer: {
@@ -97,7 +97,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'restore-believes-the-listing',
-    file: 'src/tools/backup/continuous/recovery.ts',
+    file: 'src/service/tools/backup/continuous/recovery.ts',
     from: ', recorded?.index ?? 0);',
     to: ');',
     killer: {
@@ -108,15 +108,15 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'unshared-backups-count-as-healthy',
-    file: 'src/server/backup/backups.ts',
+    file: 'src/service/server/backup/backups.ts',
     from: 'this.#isUnshared ? unshared : null',
     to: 'null',
-    killer: { file: 'unit/server/backup/backups.test.ts', test: 'only one server sees' },
+    killer: { file: 'unit/service/server/backup/backups.test.ts', test: 'only one server sees' },
     why: 'each server has its own backup disk, and a restore gives an old state as the newest',
   },
   {
     name: 'backups-healthy-without-a-full-one',
-    file: 'src/tools/backup/continuous/shipper.ts',
+    file: 'src/service/tools/backup/continuous/shipper.ts',
     from: ' || this.error !== null) return null;',
     to: ') return null;',
     killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'nothing counts as' },
@@ -124,15 +124,18 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'ignored-condition-is-trusted',
-    file: 'src/tools/backup/continuous/write-once.ts',
+    file: 'src/service/tools/backup/continuous/write-once.ts',
     from: 'if (!isConditional || (await',
     to: 'if ((await',
-    killer: { file: 'unit/tools/backup/continuous/s3-store.long.test.ts', test: 'one of several' },
+    killer: {
+      file: 'unit/service/tools/backup/continuous/s3-store.long.test.ts',
+      test: 'one of several',
+    },
     why: 'several servers carry out one request to restore, if the store ignores conditions',
   },
   {
     name: 'restore-beyond-its-revision',
-    file: 'src/tools/backup/continuous/recovery.ts',
+    file: 'src/service/tools/backup/continuous/recovery.ts',
     from: '    if (target.revision !== undefined) machine.stopAt(target.revision);\n',
     to: '',
     killer: {
@@ -143,7 +146,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'request-to-restore-used-twice',
-    file: 'src/tools/backup/continuous/restore-request.ts',
+    file: 'src/service/tools/backup/continuous/restore-request.ts',
     from: 'claim.done || claim.server',
     to: 'claim.server',
     killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'a request to restore' },
@@ -151,34 +154,34 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'sessions-outlive-their-cluster',
-    file: 'src/state/new-cluster.ts',
+    file: 'src/service/state/new-cluster.ts',
     from: "      case 'session':\n      case 'reply':\n",
     to: '',
-    killer: { file: 'unit/state/new-cluster.test.ts', test: 'sessions end' },
+    killer: { file: 'unit/service/state/new-cluster.test.ts', test: 'sessions end' },
     why: 'sessions outlast a restore, and a client gets the stored reply of another',
   },
   {
     name: 'numbers-given-twice',
-    file: 'src/state/new-cluster.ts',
+    file: 'src/service/state/new-cluster.ts',
     from: '  return (Math.floor((last + freeNumbersMin) / stepNumbers) + 1) * stepNumbers;\n',
     to: '  return last + 1;\n',
-    killer: { file: 'unit/state/new-cluster.test.ts', test: 'no number is given twice' },
+    killer: { file: 'unit/service/state/new-cluster.test.ts', test: 'no number is given twice' },
     why: 'a fencing token from before a restore is higher than those after it',
   },
   {
     name: 'restored-starts-without-its-group',
-    file: 'src/cluster/bootstrap/rules/restored-start.ts',
+    file: 'src/core/cluster/bootstrap/rules/restored-start.ts',
     from: '  if (missing.length > 0) return wait(',
     to: '  if (missing.length < 0) return wait(',
     killer: {
-      file: 'unit/cluster/bootstrap/restored-start.test.ts',
+      file: 'unit/core/cluster/bootstrap/restored-start.test.ts',
       test: 'restored servers form one cluster',
     },
     why: 'two servers that were restored from one backup both accept writes',
   },
   {
     name: 'restored-mark-stays',
-    file: 'src/server/running-server.ts',
+    file: 'src/service/server/running-server.ts',
     from: 'if (this.#directory.identity.restored !== undefined) {',
     to: 'if (this.#directory.identity.restored === null) {',
     killer: {
@@ -191,7 +194,7 @@ export const backupMutants: readonly Mutant[] = [
   // force-new-cluster
   {
     name: 'rebuild-waits-for-lost-peers',
-    file: 'src/tools/backup/force-new-cluster.ts',
+    file: 'src/service/tools/backup/force-new-cluster.ts',
     from: 'const { restored: _, ...next } =',
     to: 'const next =',
     killer: { file: 'integration/server/force-new-cluster.long.test.ts', test: 'a compacted log' },
@@ -200,7 +203,7 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'rebuild-stays-unfinished',
     traps: [21],
-    file: 'src/server/data-directory/directory-access.ts',
+    file: 'src/service/server/data-directory/directory-access.ts',
     from: '    await settleSwitch(path);\n',
     to: '',
     killer: { file: 'integration/server/force-new-cluster.long.test.ts', test: 'a start finishes' },
@@ -209,28 +212,34 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'rebuilt-before-its-log',
     traps: [21],
-    file: 'src/storage/offline/directory-switch.ts',
+    file: 'src/core/storage/offline/directory-switch.ts',
     from: '  await moveParts(disk, restored, directory);\n',
     to: '  await promised((done) => saveIdentity(data, next, done));\n  await moveParts(disk, restored, directory);\n',
-    killer: { file: 'unit/storage/offline/directory-switch.long.test.ts', test: 'trap 21' },
+    killer: { file: 'unit/core/storage/offline/directory-switch.long.test.ts', test: 'trap 21' },
     why: 'a power cut during force-new-cluster leaves a new cluster without its log',
   },
   {
     name: 'rebuild-from-a-shorter-log',
     traps: [21],
-    file: 'src/cluster/bootstrap/rules/quorum-loss.ts',
+    file: 'src/core/cluster/bootstrap/rules/quorum-loss.ts',
     from: '  if (best === undefined) return null;\n',
     to: '  return null;\n',
-    killer: { file: 'unit/cluster/bootstrap/quorum-loss.test.ts', test: 'who may be rebuilt from' },
+    killer: {
+      file: 'unit/core/cluster/bootstrap/quorum-loss.test.ts',
+      test: 'who may be rebuilt from',
+    },
     why: 'force-new-cluster loses committed entries that another server still has',
   },
   {
     name: 'rebuild-beside-a-leader',
     traps: [48],
-    file: 'src/cluster/bootstrap/rules/quorum-loss.ts',
+    file: 'src/core/cluster/bootstrap/rules/quorum-loss.ts',
     from: '  if (led !== undefined) {\n',
     to: '  if (led === null) {\n',
-    killer: { file: 'unit/cluster/bootstrap/quorum-loss.test.ts', test: 'who may be rebuilt from' },
+    killer: {
+      file: 'unit/core/cluster/bootstrap/quorum-loss.test.ts',
+      test: 'who may be rebuilt from',
+    },
     why: 'force-new-cluster splits a cluster that still has a leader',
   },
 
@@ -270,31 +279,34 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'import-takes-keys-only',
-    file: 'src/proto/client/key-file.ts',
+    file: 'src/service/proto/client/key-file.ts',
     from: 'value.length > 0)) return keys;',
     to: 'value.length >= 0)) return keys;',
-    killer: { file: 'unit/cli/export.test.ts', test: 'an import takes the output of etcdctl' },
+    killer: {
+      file: 'unit/service/cli/export.test.ts',
+      test: 'an import takes the output of etcdctl',
+    },
     why: 'a list of keys without values empties these keys',
   },
   {
     name: 'import-overwrites',
-    file: 'src/cli/keys/import.ts',
+    file: 'src/service/cli/keys/import.ts',
     from: '= overwrite ? await',
     to: '= true ? await',
-    killer: { file: 'unit/cli/export.test.ts', test: 'a wrong deletion is undone' },
+    killer: { file: 'unit/service/cli/export.test.ts', test: 'a wrong deletion is undone' },
     why: 'an import overwrites newer values without being told to',
   },
   {
     name: 'replaced-cluster-goes-on',
-    file: 'src/cluster/discovery/replacement.ts',
+    file: 'src/core/cluster/discovery/replacement.ts',
     from: 'if (!isInPlace) return;',
     to: 'if (isInPlace) return;',
-    killer: { file: 'unit/cluster/discovery/replacement.test.ts', test: 'old members halt' },
+    killer: { file: 'unit/core/cluster/discovery/replacement.test.ts', test: 'old members halt' },
     why: 'the old members acknowledge writes beside the cluster that has replaced theirs',
   },
   {
     name: 'survivor-saves-its-checkpoint',
-    file: 'src/replica/replica.ts',
+    file: 'src/core/replica/replica.ts',
     from: "this.#driver.input({ type: 'committed', ...this.history.committed });",
     to: '',
     killer: { file: 'sim/scenarios/last-survivor.long.test.ts', test: 'after its checkpoint' },

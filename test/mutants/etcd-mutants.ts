@@ -15,7 +15,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-write-repeated-in-a-new-session',
-    file: 'src/model/sessions/session-sender.ts',
+    file: 'src/service/model/sessions/session-sender.ts',
     from: '    if (this.#endsFor === null) this.#closeGaps();\n    else this.end(this.#endsFor);',
     to: "    for (const open of this.writes) open.mayBeApplied = open.isApplied;\n    this.end('');",
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -39,7 +39,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-read-before-catching-up',
-    file: 'src/api/common/local-state.ts',
+    file: 'src/service/api/common/local-state.ts',
     from: '#hasCaughtUp = false',
     to: '#hasCaughtUp = true',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
@@ -47,10 +47,13 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-read-before-own-write',
-    file: 'src/api/common/local-state.ts',
+    file: 'src/service/api/common/local-state.ts',
     from: '>= this.#session.answeredIndex',
     to: '>= 0',
-    killer: { file: 'unit/api/common/local-state.test.ts', test: 'a write that is answered' },
+    killer: {
+      file: 'unit/service/api/common/local-state.test.ts',
+      test: 'a write that is answered',
+    },
     why: 'a serializable read at a slow follower misses a write that it has answered',
   },
   {
@@ -125,7 +128,7 @@ export const etcdMutants: readonly Mutant[] = [
   },
   {
     name: 'etcd-lock-without-waiting',
-    file: 'src/api/common/lock-turn.ts',
+    file: 'src/service/api/common/lock-turn.ts',
     from: 'if (farthest === undefined) return',
     to: 'if (farthest !== null) return',
     killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },

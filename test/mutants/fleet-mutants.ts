@@ -55,7 +55,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'members-beyond-the-neighbours-unwatched',
-    file: 'src/replica/links/probe-topology.ts',
+    file: 'src/core/replica/links/probe-topology.ts',
     from: 'running.difference(reached)',
     to: 'running.difference(running)',
     killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'each side of a partition' },
@@ -63,7 +63,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'death-report-shown-at-once',
-    file: 'src/cluster/gossip/roster.ts',
+    file: 'src/core/cluster/gossip/roster.ts',
     from: " || (update === 'dead' && was === 'alive')",
     to: " || (update === 'dead' && was === 'left')",
     killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'each side of a partition' },
@@ -71,7 +71,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'copy-of-a-message-handled',
-    file: 'src/client/fleet/deliveries.ts',
+    file: 'src/service/client/fleet/deliveries.ts',
     from: 'if (!this.#isNew(name, id)) return;',
     to: '',
     killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'a rolling restart' },
@@ -79,7 +79,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'program-stays-at-a-cut-off-server',
-    file: 'src/client/connection/server-choice.ts',
+    file: 'src/service/client/connection/server-choice.ts',
     from: "return this.lacksMajority ? 'led' : null;",
     to: 'return null;',
     killer: hardNetworks,
@@ -87,7 +87,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'busy-line-dead-for-its-program',
-    file: 'src/client/connection/progress.ts',
+    file: 'src/service/client/connection/progress.ts',
     from: 'silentMillis: Math.min(callMillis, this.silentMillis),',
     to: 'silentMillis: callMillis,',
     killer: { ...hardNetworks, test: 'a slow network alone' },
@@ -95,7 +95,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'busy-line-dead-for-its-server',
-    file: 'src/serving/messages/attachment.ts',
+    file: 'src/service/serving/messages/attachment.ts',
     from: 'if (receivedBytes > this.#receivedBytes) this.heard();',
     to: '',
     killer: { ...hardNetworks, test: 'a slow network alone' },
@@ -103,7 +103,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'move-ends-on-a-line-that-is-gone',
-    file: 'src/client/fleet/move.ts',
+    file: 'src/service/client/fleet/move.ts',
     from: "name === 'draining' ? currentLost(alone)",
     to: "name === 'draining' ? currentLost({ ...state, stage: { name, current } as never })",
     killer: hardNetworks,
@@ -111,15 +111,18 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'flood-never-pauses',
-    file: 'src/serving/messages/outbox.ts',
+    file: 'src/service/serving/messages/outbox.ts',
     from: 'if (this.#waitingBytes >= floodBytes) this.#brake.sent();',
     to: '',
-    killer: { file: 'unit/serving/messages/streams.test.ts', test: 'a flood pauses after slow' },
+    killer: {
+      file: 'unit/service/serving/messages/streams.test.ts',
+      test: 'a flood pauses after slow',
+    },
     why: 'a flood on a busy machine delays all writes, until leases expire',
   },
   {
     name: 'hole-in-a-stream-not-reported',
-    file: 'src/serving/messages/inbox.ts',
+    file: 'src/service/serving/messages/inbox.ts',
     from: "this.#ready.push([source, 'gap']);",
     to: '',
     killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'under faults' },
@@ -127,7 +130,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'programs-of-a-lost-server-stay',
-    file: 'src/serving/messages/exchange.ts',
+    file: 'src/service/serving/messages/exchange.ts',
     from: "if (is?.health !== 'unknown') directory.serverLost(peer);",
     to: '',
     killer: { file: 'sim/scenarios/programs.long.test.ts', test: 'dies with its server' },
@@ -151,7 +154,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'programs-of-two-users-in-one-message',
-    file: 'src/serving/messages/program-notices.ts',
+    file: 'src/service/serving/messages/program-notices.ts',
     from: 'if (hasOtherUser || batch',
     to: 'if (batch',
     killer: { file: 'integration/access/topics.long.test.ts', test: 'have the user that' },
@@ -159,7 +162,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'programs-shown-to-any-user',
-    file: 'src/api/auth/program-access.ts',
+    file: 'src/service/api/auth/program-access.ts',
     from: 'feed.take(programsDenial(principal) === null)',
     to: 'feed.take(true)',
     killer: { file: 'integration/access/topics.long.test.ts', test: 'neither joins nor sees' },
@@ -167,7 +170,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: 'program-stays-without-any-topic',
-    file: 'src/api/quorate/methods/join.ts',
+    file: 'src/service/api/quorate/methods/join.ts',
     from: 'if (denial === null) return program.setUser(',
     to: 'if (loginError === null) return program.setUser(',
     killer: { file: 'integration/access/topics.long.test.ts', test: 'neither joins nor sees' },

@@ -50,7 +50,7 @@ test('every killer is a test that exists', () => {
 });
 
 function scenarioTitles(): string {
-  const directory = 'test/unit/raft/scenarios';
+  const directory = 'test/unit/core/raft/scenarios';
   const lines = readdirSync(directory).map(
     (name) => `${name}: ${readFileSync(`${directory}/${name}`, 'utf8').split('\n')[0]?.slice(2)}`,
   );

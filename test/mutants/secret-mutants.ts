@@ -10,7 +10,7 @@ const defaultStart = 'sim/scenarios/default-start.long.test.ts';
 export const secretMutants: readonly Mutant[] = [
   {
     name: 'secret-each-machine-creates',
-    file: 'src/cluster/bootstrap/rules/first-start.ts',
+    file: 'src/core/cluster/bootstrap/rules/first-start.ts',
     from: "const ahead = aheadOf(view, 'searching');",
     to: 'const ahead = undefined;',
     killer: { file: defaultStart, test: 'one creates the cluster' },
@@ -18,7 +18,7 @@ export const secretMutants: readonly Mutant[] = [
   },
   {
     name: 'secret-taken-cluster-forgotten',
-    file: 'src/cluster/bootstrap/cluster-formation.ts',
+    file: 'src/core/cluster/bootstrap/cluster-formation.ts',
     from: 'this.#deps.startOver(clusterName, heard);',
     to: 'this.#deps.startOver(clusterName, []);',
     killer: { file: defaultStart, test: 'has heard a knock' },
@@ -26,7 +26,7 @@ export const secretMutants: readonly Mutant[] = [
   },
   {
     name: 'secret-forgotten-opens-data',
-    file: 'src/server/secret/server-secret.ts',
+    file: 'src/service/server/secret/server-secret.ts',
     from: 'if (mark !== null) return this.use(this.#recorded(mark));',
     to: '',
     killer: { file: servers, test: 'never starts open' },
@@ -34,7 +34,7 @@ export const secretMutants: readonly Mutant[] = [
   },
   {
     name: 'secret-for-each-member',
-    file: 'src/server/secret/server-secret.ts',
+    file: 'src/service/server/secret/server-secret.ts',
     from: 'if (!(await isOnlyMember(data, directory))) throw noCommonSecret(data);',
     to: '',
     killer: { file: servers, test: 'with other members' },
@@ -42,7 +42,7 @@ export const secretMutants: readonly Mutant[] = [
   },
   {
     name: 'secret-opens-the-next-cluster',
-    file: 'src/server/secret/server-secret.ts',
+    file: 'src/service/server/secret/server-secret.ts',
     from: 'this.isAutomatic && this.#secret !== null',
     to: 'this.#isStandIn',
     killer: { file: servers, test: 'in the place of an old one' },

@@ -8,7 +8,7 @@ import { isSoak } from '../soak.ts';
 
 /** The folders whose tests start servers or use sockets, and so depend on real time. */
 const realTimeFolders =
-  /^(?:integration|lab|fuzz|samples|bench|runner|unit\/(?:api|tools|transport))\//;
+  /^(?:integration|lab|fuzz|samples|bench|runner)\/|^unit\/\w+\/(?:api|tools|transport|etcd|zookeeper)\//;
 
 /** The folders whose files without real time share processes. */
 const sharingFolders = /^(?:unit|sim)\//;

@@ -9,7 +9,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../src/client/client.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import { testWith, tool } from '../requirements.ts';
 import { quorate } from '../support/process/commands.ts';
 import { type ServerProcess, withServers } from '../support/process/servers.ts';

@@ -8,9 +8,9 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { migrations } from '../../src/server/migrations/steps.ts';
-import { machineVersions } from '../../src/state/versions.ts';
-import { identityFormat } from '../../src/storage/directory/directory-files.ts';
+import { identityFormat } from '../../src/core/storage/directory/directory-files.ts';
+import { migrations } from '../../src/service/server/migrations/steps.ts';
+import { machineVersions } from '../../src/service/state/versions.ts';
 import { testWith, tool } from '../requirements.ts';
 import { quorate } from '../support/process/commands.ts';
 import { eventually } from '../support/process/eventually.ts';

@@ -8,7 +8,7 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { hashSync } from 'bcryptjs';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../src/client/client.ts';
+import type { Client } from '../../src/service/client/client.ts';
 import { quorate } from '../support/process/commands.ts';
 
 /** The password of every user in the samples. */

@@ -5,7 +5,7 @@
  * it. At last, neither the configuration nor the leader may change for a long time.
  */
 
-import type { Configuration, MemberInfo } from '../../src/raft/types.ts';
+import type { Configuration, MemberInfo } from '../../src/core/raft/types.ts';
 import { moreThanHalf } from './checkers/majorities.ts';
 import { type Placed, whyNotPreferred, whyNotSafest } from './checkers/placement-checker.ts';
 import { demand } from './checkers/violation.ts';
@@ -123,7 +123,8 @@ export class HealingPhase {
     return `${down.name} is down`;
   }
 
-  /** Damage that a flipped bit has caused stays, and the server still votes. Other alarms must end. */
+  /** Damage that a flipped bit has caused stays, and the server still votes. Other alarms must
+   * end. */
   #unexpectedAlarmOf(host: SimHost): string | null {
     return this.#isDamaged(host) ? null : alarmOf(host);
   }

@@ -5,8 +5,8 @@
  * of members agree with the truth.
  */
 
-import type { MemberId } from '../../src/raft/types.ts';
-import type { Machine } from '../../src/state/machine.ts';
+import type { MemberId } from '../../src/core/raft/types.ts';
+import type { Machine } from '../../src/service/state/machine.ts';
 import { wrongMemberEvents } from './checkers/member-events-checker.ts';
 import { checkRecords } from './checkers/record-checker.ts';
 import type { TrackedMember } from './checkers/tracked-member.ts';
@@ -39,7 +39,7 @@ const bootstrapMillisMax = 8000;
 const cureMillisMax = 6000;
 
 /** Maximum time until a server notices that its full disk has space again, milliseconds: the
- * longest pause of src/storage/log/disk-space-guard.ts, and the creation of two files. */
+ * longest pause of src/core/storage/log/disk-space-guard.ts, and the creation of two files. */
 const spaceMillisMax = 65_000;
 
 /** Maximum time until all members have the same state, milliseconds. */

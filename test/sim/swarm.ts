@@ -14,14 +14,14 @@
  * A quarter have slow CPUs and thin lines.
  */
 
-import type { Rng } from '../../src/base/rng.ts';
+import type { Rng } from '../../src/core/base/rng.ts';
 import {
   defaultPolicy,
   type MembershipPolicy,
-} from '../../src/cluster/membership/planner/policy.ts';
-import type { MachineVersions } from '../../src/machine/versions.ts';
-import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.ts';
-import type { KeySizes } from '../../src/state/keys/key-values.ts';
+} from '../../src/core/cluster/membership/planner/policy.ts';
+import type { MachineVersions } from '../../src/core/machine/versions.ts';
+import { type RaftOptions, raftOptionsDefault } from '../../src/core/raft/options.ts';
+import type { KeySizes } from '../../src/service/state/keys/key-values.ts';
 import type { NetworkHabits } from './env/network.ts';
 import type { DiskHabits } from './env/sim-disk.ts';
 import type { TransportHabits } from './env/sim-transport.ts';

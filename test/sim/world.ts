@@ -4,11 +4,11 @@
  * cluster must recover within a bounded time, and in a world with zones also heal.
  */
 
-import type { Log } from '../../src/base/log.ts';
-import { Rng } from '../../src/base/rng.ts';
-import type { MachineVersions } from '../../src/machine/versions.ts';
-import { usualSizes } from '../../src/state/keys/key-values.ts';
-import { machineVersions } from '../../src/state/versions.ts';
+import type { Log } from '../../src/core/base/log.ts';
+import { Rng } from '../../src/core/base/rng.ts';
+import type { MachineVersions } from '../../src/core/machine/versions.ts';
+import { usualSizes } from '../../src/service/state/keys/key-values.ts';
+import { machineVersions } from '../../src/service/state/versions.ts';
 import { BootstrapChecker } from './checkers/bootstrap-checker.ts';
 import { Checkers } from './checkers/checkers.ts';
 import { ClientChecker } from './checkers/client-checker.ts';
@@ -71,7 +71,8 @@ const markOfEvent: ReadonlyMap<string, Mark> = new Map([
   ['log segments cleaned', 'log segments cleaned'],
 ]);
 
-/** Reasons for which a leader hands over, in the words of src/cluster/membership/planner/leadership.ts. */
+/** Reasons for which a leader hands over, in the words of
+ * src/core/cluster/membership/planner/leadership.ts. */
 const marksOfTransfers: readonly (readonly [string, Mark])[] = [
   ['has a full disk', 'leader handed over for its full disk'],
   ['has a slow disk', 'leader handed over for its slow disk'],

@@ -4,9 +4,9 @@
  * judge. What servers report to each other is not used for that.
  */
 
-import type { Rng } from '../../src/base/rng.ts';
-import type { MembershipPolicy } from '../../src/cluster/membership/planner/policy.ts';
-import type { ServerRole } from '../../src/transport/messages/member-record.ts';
+import type { Rng } from '../../src/core/base/rng.ts';
+import type { MembershipPolicy } from '../../src/core/cluster/membership/planner/policy.ts';
+import type { ServerRole } from '../../src/core/transport/messages/member-record.ts';
 
 /** Maximum number of servers of a drawn world. */
 export const serversMax = 9;

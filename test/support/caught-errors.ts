@@ -4,7 +4,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../src/base/errors.ts';
+import { QuorateError } from '../../src/core/base/errors.ts';
 
 type ErrorClass<E extends Error> = new (...all: never[]) => E;
 

@@ -4,8 +4,8 @@
  * or `elapse`. All other methods are synchronous.
  */
 
-import type { Clock, Timer } from '../../src/base/clock.ts';
-import { turnEndOf } from '../../src/base/turn-end.ts';
+import type { Clock, Timer } from '../../src/core/base/clock.ts';
+import { turnEndOf } from '../../src/core/base/turn-end.ts';
 
 interface Alarm {
   readonly atMillis: number;

@@ -22,7 +22,7 @@ mv "$program/LICENSE" "$doc/copyright"
 # The storage engine that works on this machine: the prebuilt one, or one that make has compiled.
 architecture=$(dpkg --print-architecture)
 engine=node_modules/@lmdb/lmdb-linux-$(node -p process.arch)
-addon=$(node -e "import('./dist/storage/store/addon-path.js').then((m) => console.log(m.addonPath()))")
+addon=$(node -e "import('./dist/core/storage/store/addon-path.js').then((m) => console.log(m.addonPath()))")
 install -D -m 644 -t "$program/$engine" "$engine/package.json"
 install -m 644 "$addon" "$program/$engine/node.napi.glibc.node"
 

@@ -2,7 +2,7 @@
  * What the command line has for the web console.
  */
 
-import type { CommandsPart } from '../../cli/commands-part.ts';
+import type { CommandsPart } from '../../service/cli/commands-part.ts';
 import { consoleLink } from './cli/console-link.ts';
 
 /** The commands for the web console, by their heading in the help. */

@@ -5,10 +5,10 @@
  * Invariant: the library is loaded, and a client is open, only while a console shows entities.
  */
 
-import type { Timer } from '../../base/clock.ts';
-import { backgroundClock } from '../../base/node-clock.ts';
-import type { Client } from '../../client/connect.ts';
-import type { LocalServer } from '../../client/options.ts';
+import type { Timer } from '../../core/base/clock.ts';
+import { backgroundClock } from '../../core/base/node-clock.ts';
+import type { Client } from '../../service/client/connect.ts';
+import type { LocalServer } from '../../service/client/options.ts';
 import type { Library } from './backend/library.ts';
 
 /** The client is closed after this time without a request, milliseconds. An open page asks more
@@ -39,7 +39,7 @@ export class ConsoleLibrary implements Library {
   }
 
   async decode(bytes: Uint8Array): Promise<unknown> {
-    const { decodeValue } = await import('../../client/support/structured.ts');
+    const { decodeValue } = await import('../../service/client/support/structured.ts');
     return decodeValue(bytes);
   }
 
@@ -51,7 +51,7 @@ export class ConsoleLibrary implements Library {
   }
 
   async #connect(): Promise<Client> {
-    const { connect } = await import('../../client/connect.ts');
+    const { connect } = await import('../../service/client/connect.ts');
     // The page shows the error of each request, so nothing needs to be printed.
     return await connect({ server: this.#server(), onRefusal: () => undefined });
   }

@@ -5,9 +5,9 @@
 import { mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeClock } from '../../base/node-clock.ts';
-import type { ServerPart, ServerPartDeps } from '../../server/server-part.ts';
-import { usesTls } from '../../server/settings/http-settings.ts';
+import { nodeClock } from '../../core/base/node-clock.ts';
+import type { ServerPart, ServerPartDeps } from '../../service/server/server-part.ts';
+import { usesTls } from '../../service/server/settings/http-settings.ts';
 import type { BackupFile, SaveBackup } from './backend/backups.ts';
 import { ConsoleFront } from './backend/console-front.ts';
 import type { PageFile } from './backend/responses.ts';

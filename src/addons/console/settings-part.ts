@@ -2,9 +2,9 @@
  * The setting of the web console.
  */
 
-import { setting } from '../../server/settings/setting.ts';
-import { oneOf } from '../../server/settings/setting-kinds.ts';
-import type { SettingsPart } from '../../server/settings/settings-part.ts';
+import { setting } from '../../service/server/settings/setting.ts';
+import { oneOf } from '../../service/server/settings/setting-kinds.ts';
+import type { SettingsPart } from '../../service/server/settings/settings-part.ts';
 
 const settings = {
   console: setting(oneOf('mode', ['off', 'read', 'write']), 'read', {

@@ -6,8 +6,8 @@
  * after a run that has failed, and with the storage after a commit that has failed.
  */
 
-import { QuorateError } from '../../base/errors.ts';
-import { type Failure, failureOf } from '../../client/fleet/handlers.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import { type Failure, failureOf } from '../../service/client/fleet/handlers.ts';
 import { contextOf, contextOfLoad } from './context.ts';
 import { EntityLock } from './entity-lock.ts';
 import type { HostDeps } from './host-deps.ts';

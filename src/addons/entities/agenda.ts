@@ -7,10 +7,10 @@
  * of its run, so a crash makes it run again.
  */
 
-import { Backoff } from '../../base/backoff.ts';
-import type { Timer } from '../../base/clock.ts';
-import { isTemporary } from '../../client/calls/holding-loop.ts';
-import { until } from '../../client/support/abort.ts';
+import { Backoff } from '../../core/base/backoff.ts';
+import type { Timer } from '../../core/base/clock.ts';
+import { isTemporary } from '../../service/client/calls/holding-loop.ts';
+import { until } from '../../service/client/support/abort.ts';
 import type { HostDeps } from './host-deps.ts';
 import { type Due, shardCount, type TimeIndex } from './names.ts';
 import { isRefusal } from './shard-store.ts';

@@ -13,7 +13,7 @@ import {
   optionsOf,
   take,
   wrong,
-} from '../../base/arguments.ts';
+} from '../../core/base/arguments.ts';
 import {
   call,
   callOptions,
@@ -23,10 +23,10 @@ import {
   once,
   repeating,
   waitLimit,
-} from '../../client/arguments.ts';
-import { actions, ttl } from '../../client/calls/key-ops.ts';
-import { line } from '../../client/support/bytes.ts';
-import { machineNameBytesMax } from '../../model/limits.ts';
+} from '../../service/client/arguments.ts';
+import { actions, ttl } from '../../service/client/calls/key-ops.ts';
+import { line } from '../../service/client/support/bytes.ts';
+import { machineNameBytesMax } from '../../service/model/limits.ts';
 import type {
   EntitiesOptions,
   EntityCallOptions,

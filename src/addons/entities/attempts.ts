@@ -8,11 +8,11 @@
  * after its caller was told that it did nothing.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import type { ClientCore } from '../../client/core.ts';
-import { type AttemptEnd, CallWindow } from '../../client/fleet/call-window.ts';
-import type { Failure } from '../../client/fleet/handlers.ts';
-import type { SentCall } from '../../client/fleet/sends.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import type { ClientCore } from '../../service/client/core.ts';
+import { type AttemptEnd, CallWindow } from '../../service/client/fleet/call-window.ts';
+import type { Failure } from '../../service/client/fleet/handlers.ts';
+import type { SentCall } from '../../service/client/fleet/sends.ts';
 import type { ShardOwner } from '../shards/shard-shapes.ts';
 import { MethodTopics } from './method-topics.ts';
 import type { Names } from './names.ts';

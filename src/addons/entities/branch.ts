@@ -5,8 +5,8 @@
  * Invariant: the gathered steps of an entity form one chain, or the transaction runs again.
  */
 
-import { Backoff } from '../../base/backoff.ts';
-import type { Timer } from '../../base/clock.ts';
+import { Backoff } from '../../core/base/backoff.ts';
+import type { Timer } from '../../core/base/clock.ts';
 import type { Change, Condition } from './changes.ts';
 import type { EntityRun } from './entity-view-shapes.ts';
 import type { HostDeps } from './host-deps.ts';

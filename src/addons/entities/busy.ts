@@ -5,7 +5,7 @@
  * learns no other method.
  */
 
-import { durationText } from '../../base/text/units.ts';
+import { durationText } from '../../core/base/text/units.ts';
 import type { Activation } from './activation.ts';
 import { holds } from './hold.ts';
 import { again, busyMark, type Outcome, type Request } from './protocol.ts';

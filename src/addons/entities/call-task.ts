@@ -6,8 +6,8 @@
  * earlier outcome.
  */
 
-import { oneLine } from '../../base/text/one-line.ts';
-import { decodeValue } from '../../client/support/structured.ts';
+import { oneLine } from '../../core/base/text/one-line.ts';
+import { decodeValue } from '../../service/client/support/structured.ts';
 import type { Activation } from './activation.ts';
 import { tooLate } from './busy.ts';
 import type { EntityContext } from './entity-shapes.ts';

@@ -6,9 +6,9 @@
  * as soon as a call gets `again`, or its commit fails. The next request begins a new queue.
  */
 
-import type { Timer } from '../../base/clock.ts';
-import type { Failure } from '../../client/fleet/handlers.ts';
-import { encodeValue } from '../../client/support/structured.ts';
+import type { Timer } from '../../core/base/clock.ts';
+import type { Failure } from '../../service/client/fleet/handlers.ts';
+import { encodeValue } from '../../service/client/support/structured.ts';
 import type { Activation } from './activation.ts';
 import { lateOutcome } from './busy.ts';
 import { type Caller, CallTask } from './call-task.ts';

@@ -7,10 +7,10 @@
  * leaves for a run that has failed.
  */
 
-import { invalidInput, QuorateError } from '../../base/errors.ts';
-import type { ClientCore } from '../../client/core.ts';
-import { failureError } from '../../client/fleet/sends.ts';
-import { decodeValue } from '../../client/support/structured.ts';
+import { invalidInput, QuorateError } from '../../core/base/errors.ts';
+import type { ClientCore } from '../../service/client/core.ts';
+import { failureError } from '../../service/client/fleet/sends.ts';
+import { decodeValue } from '../../service/client/support/structured.ts';
 import { waitsForItself } from './deadlocks.ts';
 import { withGrant } from './method-topics.ts';
 import type { Ask, Final } from './open-call.ts';

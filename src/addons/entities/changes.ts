@@ -5,7 +5,7 @@
  * once, because the cluster refuses a transaction that writes a key twice.
  */
 
-import { keysFrom, type Op } from '../../client/calls/key-ops.ts';
+import { keysFrom, type Op } from '../../service/client/calls/key-ops.ts';
 import { endOfPrefix } from './names.ts';
 
 /** One write of a run. */

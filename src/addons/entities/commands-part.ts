@@ -2,7 +2,7 @@
  * What the command line has for entities.
  */
 
-import type { CommandsPart } from '../../cli/commands-part.ts';
+import type { CommandsPart } from '../../service/cli/commands-part.ts';
 import { entities } from './cli/entity-commands.ts';
 
 /** The commands for entities, by their heading in the help. */

@@ -3,7 +3,7 @@
  * checks their arguments, and turns each into a change of the run.
  */
 
-import { invalidInput, type QuorateError } from '../../base/errors.ts';
+import { invalidInput, type QuorateError } from '../../core/base/errors.ts';
 import { entityTakes } from './arguments.ts';
 import type { EntityContext, EntityStorage } from './entity-shapes.ts';
 import { encoded } from './protocol.ts';

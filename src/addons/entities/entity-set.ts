@@ -3,10 +3,10 @@
  * entity, a router makes this program's calls, and a host serves those of all programs.
  */
 
-import { hasCode, invalidInput } from '../../base/errors.ts';
-import { FirstAbort } from '../../client/support/abort.ts';
-import { type FleetDeps, reporter } from '../../client/support/fleet.ts';
-import type { CallOptions } from '../../client/types/calls.ts';
+import { hasCode, invalidInput } from '../../core/base/errors.ts';
+import { FirstAbort } from '../../service/client/support/abort.ts';
+import { type FleetDeps, reporter } from '../../service/client/support/fleet.ts';
+import type { CallOptions } from '../../service/client/types/calls.ts';
 import { takes } from '../shards/arguments.ts';
 import { ShardSet } from '../shards/shard-set.ts';
 import { entityTakes } from './arguments.ts';

@@ -2,8 +2,8 @@
  * Options and results of `client.entities`: plain shapes, part of the public API.
  */
 
-import type { CallOptions, IdempotencyOptions } from '../../client/types/calls.ts';
-import type { KeyAction } from '../../client/types/key-shapes.ts';
+import type { CallOptions, IdempotencyOptions } from '../../service/client/types/calls.ts';
+import type { KeyAction } from '../../service/client/types/key-shapes.ts';
 
 /** The stored values of one entity. Its owner has them in memory, so no method waits. Changes are
  * stored together, when the entity's method returns. Values may be what a message may hold, apart
@@ -143,7 +143,8 @@ export interface EntitiesMetrics {
 export interface Entities<Methods> extends AsyncDisposable {
   /** Aborted when this part has ended. The reason is the error, or STOPPING after `close`. */
   readonly signal: AbortSignal;
-  /** The entity with this id, one line of 1 to 255 bytes. Every id exists, and this costs nothing. */
+  /** The entity with this id, one line of 1 to 255 bytes. Every id exists, and this costs
+   * nothing. */
   get(id: string): Entity<Methods>;
   /** Resolves when every entity has an owner. Calls need not wait for it.
    * @throws PERMISSION_DENIED. */

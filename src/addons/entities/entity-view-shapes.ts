@@ -3,7 +3,7 @@
  * the public API. Times are milliseconds since 1970.
  */
 
-import type { CallOptions } from '../../client/types/calls.ts';
+import type { CallOptions } from '../../service/client/types/calls.ts';
 
 /** A set of entities that has hosts, or keys. */
 export interface EntitySetSummary {

@@ -4,9 +4,9 @@
  * Invariant: a task fails only if it was certainly not stored. Every doubt gives `again`.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import { isTemporary } from '../../client/calls/holding-loop.ts';
-import { failureError } from '../../client/fleet/sends.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import { isTemporary } from '../../service/client/calls/holding-loop.ts';
+import { failureError } from '../../service/client/fleet/sends.ts';
 import type { Activation } from './activation.ts';
 import type { Change } from './changes.ts';
 import { Discarded } from './output-gate.ts';

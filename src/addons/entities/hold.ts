@@ -7,7 +7,7 @@
  * stored: after a final notice, a write of the shard's guard, or the loss of the shard.
  */
 
-import type { Timer } from '../../base/clock.ts';
+import type { Timer } from '../../core/base/clock.ts';
 import type { Activation } from './activation.ts';
 import type { Notice, Outcome, Transaction } from './protocol.ts';
 import type { Reservation } from './result-leases.ts';

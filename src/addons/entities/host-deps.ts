@@ -2,7 +2,7 @@
  * What all entities of one host share.
  */
 
-import type { FleetDeps } from '../../client/support/fleet.ts';
+import type { FleetDeps } from '../../service/client/support/fleet.ts';
 import type { takes } from './arguments.ts';
 import type { LastErrors } from './last-errors.ts';
 import type { MethodMeters } from './method-meters.ts';

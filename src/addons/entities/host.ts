@@ -8,8 +8,8 @@
  */
 
 import * as v from 'valibot';
-import { isTemporary } from '../../client/calls/holding-loop.ts';
-import { until } from '../../client/support/abort.ts';
+import { isTemporary } from '../../service/client/calls/holding-loop.ts';
+import { until } from '../../service/client/support/abort.ts';
 import type { ShardHandler } from '../shards/shard-shapes.ts';
 import { retryMillis } from './agenda.ts';
 import { lateOutcome } from './busy.ts';

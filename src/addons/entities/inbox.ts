@@ -6,9 +6,9 @@
  * other senders have other rows, and go on.
  */
 
-import { invalidInput } from '../../base/errors.ts';
-import { oneLine } from '../../base/text/one-line.ts';
-import { decodeValue, encodeValue } from '../../client/support/structured.ts';
+import { invalidInput } from '../../core/base/errors.ts';
+import { oneLine } from '../../core/base/text/one-line.ts';
+import { decodeValue, encodeValue } from '../../service/client/support/structured.ts';
 import type { Activation } from './activation.ts';
 import { retryMillis } from './agenda.ts';
 import type { Due } from './names.ts';

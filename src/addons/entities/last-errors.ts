@@ -5,10 +5,10 @@
  * Invariant: the memory is bounded, and an error outlasts the unloading of its entity.
  */
 
-import type { Clock } from '../../base/clock.ts';
-import type { QuorateError } from '../../base/errors.ts';
-import type { Failure } from '../../client/fleet/handlers.ts';
-import { failureError } from '../../client/fleet/sends.ts';
+import type { Clock } from '../../core/base/clock.ts';
+import type { QuorateError } from '../../core/base/errors.ts';
+import type { Failure } from '../../service/client/fleet/handlers.ts';
+import { failureError } from '../../service/client/fleet/sends.ts';
 import type { EntityFailure, EntityRun, EntityView } from './entity-view-shapes.ts';
 
 /** Most entities whose last error is kept. */

@@ -3,9 +3,9 @@
  * a test sees and controls them: these need none of the program's code, and ./view does their work.
  */
 
-import { remainingLimits } from '../../client/calls/caller.ts';
-import type { LibraryPartDeps } from '../../client/library-part.ts';
-import type { CallOptions } from '../../client/types/calls.ts';
+import { remainingLimits } from '../../service/client/calls/caller.ts';
+import type { LibraryPartDeps } from '../../service/client/library-part.ts';
+import type { CallOptions } from '../../service/client/types/calls.ts';
 import { takes } from './arguments.ts';
 import { EntitySet } from './entity-set.ts';
 import type { Entities, EntitiesOptions, EntityMethods } from './entity-shapes.ts';

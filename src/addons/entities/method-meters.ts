@@ -6,7 +6,7 @@
  */
 
 import * as otel from '@opentelemetry/api';
-import type { ClientCore } from '../../client/core.ts';
+import type { ClientCore } from '../../service/client/core.ts';
 import type { MethodMetrics } from './entity-shapes.ts';
 import type { Outcome } from './protocol.ts';
 import { beginSpan, type RunSpan, type Traced } from './traces.ts';

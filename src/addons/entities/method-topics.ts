@@ -6,11 +6,11 @@
  * call fails only when both kinds have refused it. A host of 0.3.0 handles no topic of a method.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import { isOneLine } from '../../base/text/one-line.ts';
-import type { Failure } from '../../client/fleet/handlers.ts';
-import { callMark, methodOfTopic } from '../../model/entity-names.ts';
-import { topicBytesMax } from '../../model/limits.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import { isOneLine } from '../../core/base/text/one-line.ts';
+import type { Failure } from '../../service/client/fleet/handlers.ts';
+import { callMark, methodOfTopic } from '../../service/model/entity-names.ts';
+import { topicBytesMax } from '../../service/model/limits.ts';
 import type { Names } from './names.ts';
 import type { Final, OpenCall } from './open-call.ts';
 import type { Outcome, Request } from './protocol.ts';

@@ -13,7 +13,7 @@
  * Programs of different releases share these keys, so the layout must not change.
  */
 
-import { entitiesPrefix, operatorMark, prefixOfSet } from '../../model/entity-names.ts';
+import { entitiesPrefix, operatorMark, prefixOfSet } from '../../service/model/entity-names.ts';
 
 /** The number of shards of every set. It is fixed, because the indexes depend on it. Up to 25
  * programs get shares that differ by a tenth at most. */

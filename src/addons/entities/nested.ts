@@ -6,8 +6,8 @@
  * step, the outermost host confirms the fence.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import { messageBytesMax } from '../../model/limits.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import { messageBytesMax } from '../../service/model/limits.ts';
 import type { Activation, Ended } from './activation.ts';
 import { bytesOf, type Change } from './changes.ts';
 import { outcomeOfRead } from './errors.ts';

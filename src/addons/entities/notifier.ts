@@ -5,7 +5,7 @@
  * A notice may be lost. The held entity then gives up by itself (hold.ts).
  */
 
-import type { ClientCore } from '../../client/core.ts';
+import type { ClientCore } from '../../service/client/core.ts';
 import type { Held, Notice } from './protocol.ts';
 
 /** How long the reply to notices is awaited, milliseconds. */

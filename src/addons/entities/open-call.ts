@@ -5,10 +5,10 @@
  * of its signal.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts';
-import { QuorateError } from '../../base/errors.ts';
-import type { Failure } from '../../client/fleet/handlers.ts';
-import { AbortWatch, abortReason } from '../../client/support/abort.ts';
+import type { Clock, Timer } from '../../core/base/clock.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import type { Failure } from '../../service/client/fleet/handlers.ts';
+import { AbortWatch, abortReason } from '../../service/client/support/abort.ts';
 import type { entityTakes } from './arguments.ts';
 import type { Branch } from './branch.ts';
 import { busyMark, type Held, keyMark, type Outcome } from './protocol.ts';

@@ -7,7 +7,7 @@
  * entities hear `stored` or `undone` only if the commit is known to have ended that way.
  */
 
-import { Backoff } from '../../base/backoff.ts';
+import { Backoff } from '../../core/base/backoff.ts';
 import type { Activation, Ended } from './activation.ts';
 import type { Branch } from './branch.ts';
 import type { Change } from './changes.ts';

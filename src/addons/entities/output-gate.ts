@@ -7,9 +7,9 @@
  * the failed one. Source: the output gates of Cloudflare's Durable Objects.
  */
 
-import type { Clock } from '../../base/clock.ts';
-import { Queue } from '../../base/collections/queue.ts';
-import { hasCode } from '../../base/errors.ts';
+import type { Clock } from '../../core/base/clock.ts';
+import { Queue } from '../../core/base/collections/queue.ts';
+import { hasCode } from '../../core/base/errors.ts';
 import { bytesOf, type Change, type Condition, hasConditions } from './changes.ts';
 import type { Reservation, Result, ResultLeases } from './result-leases.ts';
 import { isRefusal, type ShardStore } from './shard-store.ts';

@@ -4,9 +4,9 @@
  * slow methods delay that, it serves its other entities again.
  */
 
-import { Backoff } from '../../base/backoff.ts';
-import { waitAtMost } from '../../base/node-clock.ts';
-import { until } from '../../client/support/abort.ts';
+import { Backoff } from '../../core/base/backoff.ts';
+import { waitAtMost } from '../../core/base/node-clock.ts';
+import { until } from '../../service/client/support/abort.ts';
 import type { ShardLock } from '../shards/shard-shapes.ts';
 import type { Condition } from './changes.ts';
 import type { HostDeps } from './host-deps.ts';

@@ -7,10 +7,10 @@
  */
 
 import * as v from 'valibot';
-import { QuorateError } from '../../base/errors.ts';
-import type { Failure } from '../../client/fleet/handlers.ts';
-import { copied } from '../../client/support/bytes.ts';
-import { encodeWhole } from '../../client/support/structured.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import type { Failure } from '../../service/client/fleet/handlers.ts';
+import { copied } from '../../service/client/support/bytes.ts';
+import { encodeWhole } from '../../service/client/support/structured.ts';
 import type { Change, Condition } from './changes.ts';
 import { carrier } from './traces.ts';
 

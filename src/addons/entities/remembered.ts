@@ -12,7 +12,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { decodeValue, encodeValue } from '../../client/support/structured.ts';
+import { decodeValue, encodeValue } from '../../service/client/support/structured.ts';
 import type { Activation } from './activation.ts';
 import { keyMark, type Outcome } from './protocol.ts';
 import type { Result } from './result-leases.ts';

@@ -8,8 +8,8 @@
  * A result that this host has replaced, or has failed to store, does not count.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import type { FleetDeps } from '../../client/support/fleet.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import type { FleetDeps } from '../../service/client/support/fleet.ts';
 import type { Change } from './changes.ts';
 import type { Names } from './names.ts';
 

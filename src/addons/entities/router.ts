@@ -7,10 +7,10 @@
  * of all earlier calls.
  */
 
-import { Backoff } from '../../base/backoff.ts';
-import { QuorateError } from '../../base/errors.ts';
-import type { ClientCore } from '../../client/core.ts';
-import type { Failure } from '../../client/fleet/handlers.ts';
+import { Backoff } from '../../core/base/backoff.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import type { ClientCore } from '../../service/client/core.ts';
+import type { Failure } from '../../service/client/fleet/handlers.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
 import type { ShardOwner } from '../shards/shard-shapes.ts';
 import { type Attempt, Attempts } from './attempts.ts';

@@ -8,7 +8,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { hash } from 'node:crypto';
-import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { invalidInput, QuorateError } from '../../core/base/errors.ts';
 import { Branch } from './branch.ts';
 import type { Change } from './changes.ts';
 import type { EntityContext } from './entity-shapes.ts';

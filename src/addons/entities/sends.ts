@@ -8,9 +8,9 @@
 
 import { hash } from 'node:crypto';
 import * as v from 'valibot';
-import { invalidInput, unlessThrown } from '../../base/errors.ts';
-import { decodeValue, encodeValue } from '../../client/support/structured.ts';
-import { inSet, methodOfSend } from '../../model/entity-names.ts';
+import { invalidInput, unlessThrown } from '../../core/base/errors.ts';
+import { decodeValue, encodeValue } from '../../service/client/support/structured.ts';
+import { inSet, methodOfSend } from '../../service/model/entity-names.ts';
 import { isMethodName } from './arguments.ts';
 import type { Change } from './changes.ts';
 import { type Names, sortable } from './names.ts';

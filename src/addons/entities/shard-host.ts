@@ -3,7 +3,7 @@
  * their entities, and ends when the shard is to move and nothing runs.
  */
 
-import { AbortWatch } from '../../client/support/abort.ts';
+import { AbortWatch } from '../../service/client/support/abort.ts';
 import { Activation } from './activation.ts';
 import { Agenda, type Handle, retryMillis } from './agenda.ts';
 import { ring } from './alarms.ts';

@@ -6,11 +6,11 @@
  * nests the transaction, which then shares no log entry.
  */
 
-import { QuorateError } from '../../base/errors.ts';
-import { Caller } from '../../client/calls/caller.ts';
-import type { FleetDeps } from '../../client/support/fleet.ts';
-import type { KeyAction } from '../../client/types/key-shapes.ts';
-import { methods } from '../../proto/client/api.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import { Caller } from '../../service/client/calls/caller.ts';
+import type { FleetDeps } from '../../service/client/support/fleet.ts';
+import type { KeyAction } from '../../service/client/types/key-shapes.ts';
+import { methods } from '../../service/proto/client/api.ts';
 import type { ShardLock } from '../shards/shard-shapes.ts';
 import { type Change, type Condition, opsOf } from './changes.ts';
 

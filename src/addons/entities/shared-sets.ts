@@ -5,9 +5,9 @@
  * Invariant: closing one result ends only its own calls. The set ends after the last is closed.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts';
-import { QuorateError } from '../../base/errors.ts';
-import type { CallOptions } from '../../client/types/calls.ts';
+import type { Clock, Timer } from '../../core/base/clock.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import type { CallOptions } from '../../service/client/types/calls.ts';
 import type { EntitySet } from './entity-set.ts';
 import type { Entities, EntitiesMetrics, Entity, EntityMethods } from './entity-shapes.ts';
 import { currentRun } from './run.ts';

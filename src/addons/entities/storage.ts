@@ -6,10 +6,10 @@
  * way there. Its entity drops it when a commit fails, because that commit may still take effect.
  */
 
-import { QuorateError } from '../../base/errors.ts';
-import type { KeyCalls } from '../../client/calls/key-calls.ts';
-import { copied } from '../../client/support/bytes.ts';
-import { decodeValue } from '../../client/support/structured.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import type { KeyCalls } from '../../service/client/calls/key-calls.ts';
+import { copied } from '../../service/client/support/bytes.ts';
+import { decodeValue } from '../../service/client/support/structured.ts';
 import type { Change } from './changes.ts';
 import type { EntityFailure } from './entity-view-shapes.ts';
 import type { Names } from './names.ts';

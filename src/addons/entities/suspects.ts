@@ -12,8 +12,8 @@
  * tasks that were merely beside the bad one when the first host crashed.
  */
 
-import { hasCode } from '../../base/errors.ts';
-import type { FleetDeps } from '../../client/support/fleet.ts';
+import { hasCode } from '../../core/base/errors.ts';
+import type { FleetDeps } from '../../service/client/support/fleet.ts';
 import type { ShardStore } from './shard-store.ts';
 
 /** How long a mark stays after a crash, milliseconds: the longest time limit of a call. */

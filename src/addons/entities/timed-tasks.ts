@@ -3,7 +3,7 @@
  * suspects, reports their failures, and pauses before it runs them again.
  */
 
-import { Backoff } from '../../base/backoff.ts';
+import { Backoff } from '../../core/base/backoff.ts';
 import type { Activation } from './activation.ts';
 import { failurePauses } from './agenda.ts';
 import { recordOf, reportOf } from './last-errors.ts';

@@ -6,7 +6,7 @@
  * That request could run the method again, after the caller has got an error.
  */
 
-import type { SentCall } from '../../client/fleet/sends.ts';
+import type { SentCall } from '../../service/client/fleet/sends.ts';
 import type { Reply } from './protocol.ts';
 
 /** The earlier attempts of one call. */

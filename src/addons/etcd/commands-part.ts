@@ -2,7 +2,7 @@
  * What the command line has for etcd.
  */
 
-import type { CommandsPart } from '../../cli/commands-part.ts';
+import type { CommandsPart } from '../../service/cli/commands-part.ts';
 import { etcd, etcdVersionText, withTwoDashes } from './cli/etcd.ts';
 import { mirror } from './cli/mirror-command.ts';
 import { etcdSnapshots } from './cli/snapshot-format.ts';

@@ -3,14 +3,14 @@
  */
 
 import { randomInt } from 'node:crypto';
-import type { Api, Backend } from '../../api/common/api.ts';
-import type { Front } from '../../api/common/front.ts';
-import { backgroundClock } from '../../base/node-clock.ts';
-import { mebibyte } from '../../base/text/units.ts';
-import type { ServerPart } from '../../server/server-part.ts';
-import type { ServerConfig } from '../../server/settings/config.ts';
-import { hashText, usesTls } from '../../server/settings/http-settings.ts';
-import { memoryBudget } from '../../server/settings/memory-budget.ts';
+import { backgroundClock } from '../../core/base/node-clock.ts';
+import { mebibyte } from '../../core/base/text/units.ts';
+import type { Api, Backend } from '../../service/api/common/api.ts';
+import type { Front } from '../../service/api/common/front.ts';
+import type { ServerPart } from '../../service/server/server-part.ts';
+import type { ServerConfig } from '../../service/server/settings/config.ts';
+import { hashText, usesTls } from '../../service/server/settings/http-settings.ts';
+import { memoryBudget } from '../../service/server/settings/memory-budget.ts';
 import { etcdStorage } from './files/etcd-storage.ts';
 import { etcdApi } from './front/etcd-api.ts';
 import type { StoreFile } from './front/etcd-context.ts';

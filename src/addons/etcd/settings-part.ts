@@ -3,11 +3,11 @@
  */
 
 import * as v from 'valibot';
-import { addressOf } from '../../api/common/announced-members.ts';
-import { commandBytesMax, keyHistorySetting } from '../../base/limits.ts';
-import { mebibyte, parseDuration } from '../../base/text/units.ts';
-import { txnOpsMax } from '../../model/limits.ts';
-import { dayMillis, setting, type ValuesOf } from '../../server/settings/setting.ts';
+import { commandBytesMax, keyHistorySetting } from '../../core/base/limits.ts';
+import { mebibyte, parseDuration } from '../../core/base/text/units.ts';
+import { addressOf } from '../../service/api/common/announced-members.ts';
+import { txnOpsMax } from '../../service/model/limits.ts';
+import { dayMillis, setting, type ValuesOf } from '../../service/server/settings/setting.ts';
 import {
   duration,
   listeners,
@@ -18,9 +18,9 @@ import {
   size,
   whole,
   yesOrNo,
-} from '../../server/settings/setting-kinds.ts';
-import type { SettingsPart } from '../../server/settings/settings-part.ts';
-import { listingLimits } from '../../state/commands/cluster-commands.ts';
+} from '../../service/server/settings/setting-kinds.ts';
+import type { SettingsPart } from '../../service/server/settings/settings-part.ts';
+import { listingLimits } from '../../service/state/commands/cluster-commands.ts';
 
 /** The default port of etcd. */
 const etcdPort = 2379;

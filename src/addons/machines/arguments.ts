@@ -4,10 +4,17 @@
  */
 
 import * as v from 'valibot';
-import { callback, count, flag, having, objectOf, optionsOf } from '../../base/arguments.ts';
-import { call, callOptions, limits, lockName, once, repeating } from '../../client/arguments.ts';
-import { line } from '../../client/support/bytes.ts';
-import { machineNameBytesMax } from '../../model/limits.ts';
+import { callback, count, flag, having, objectOf, optionsOf } from '../../core/base/arguments.ts';
+import {
+  call,
+  callOptions,
+  limits,
+  lockName,
+  once,
+  repeating,
+} from '../../service/client/arguments.ts';
+import { line } from '../../service/client/support/bytes.ts';
+import { machineNameBytesMax } from '../../service/model/limits.ts';
 import type { MachineOptions, SubmitOptions } from './machine-shapes.ts';
 
 /** The `apply` of a machine. An async function would change the state at any later time. */

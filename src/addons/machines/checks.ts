@@ -8,9 +8,9 @@
  * any other. So a state that is known to be in doubt never replaces the log.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import { isTemporary } from '../../client/calls/holding-loop.ts';
-import { until } from '../../client/support/abort.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import { isTemporary } from '../../service/client/calls/holding-loop.ts';
+import { until } from '../../service/client/support/abort.ts';
 import type { Ledger } from './ledger.ts';
 import { type Head, type LogRecord, parseRecord, recordText } from './records.ts';
 import { type LogPosition, type MachineDeps, Snapshots } from './snapshots.ts';

@@ -8,7 +8,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { invalidInput, QuorateError } from '../../base/errors.ts';
+import { invalidInput, QuorateError } from '../../core/base/errors.ts';
 import type { CommandContext } from './machine-shapes.ts';
 import type { LogRecord, StoredCommand } from './records.ts';
 import { type Token, tokensOf, valueOfTokens } from './values.ts';

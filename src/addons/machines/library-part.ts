@@ -3,7 +3,7 @@
  * What it starts runs in the background, until it or the client is closed.
  */
 
-import type { LibraryPartDeps } from '../../client/library-part.ts';
+import type { LibraryPartDeps } from '../../service/client/library-part.ts';
 import { takes } from './arguments.ts';
 import type { MachineOptions, StateMachine } from './machine-shapes.ts';
 import { ReplicatedState } from './replicated-state.ts';

@@ -5,7 +5,7 @@
  * `Buffer`, text, numbers, `bigint`, booleans, null and undefined.
  */
 
-import type { CallOptions, IdempotencyOptions } from '../../client/types/calls.ts';
+import type { CallOptions, IdempotencyOptions } from '../../service/client/types/calls.ts';
 
 /** What `apply` may know about a command. It is the same in every participant. */
 export interface CommandContext {

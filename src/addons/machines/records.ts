@@ -6,7 +6,7 @@
  */
 
 import * as v from 'valibot';
-import { unlessThrown } from '../../base/errors.ts';
+import { unlessThrown } from '../../core/base/errors.ts';
 import { type Token, valueOfTokens } from './values.ts';
 
 /** The names of a machine's streams. One permission for their prefix covers both. */

@@ -5,13 +5,13 @@
  * Invariant: the ledger has exactly the records up to `#recordSeq`. Source: docs/adr/0022.
  */
 
-import { hasCode, invalidInput, QuorateError } from '../../base/errors.ts';
-import { waitAtMost } from '../../base/node-clock.ts';
-import { isTemporary } from '../../client/calls/holding-loop.ts';
-import { AbortWatch, FirstAbort } from '../../client/support/abort.ts';
-import { Changes } from '../../client/support/changes.ts';
-import { type FleetDeps, reporter } from '../../client/support/fleet.ts';
-import type { CallOptions } from '../../client/types/calls.ts';
+import { hasCode, invalidInput, QuorateError } from '../../core/base/errors.ts';
+import { waitAtMost } from '../../core/base/node-clock.ts';
+import { isTemporary } from '../../service/client/calls/holding-loop.ts';
+import { AbortWatch, FirstAbort } from '../../service/client/support/abort.ts';
+import { Changes } from '../../service/client/support/changes.ts';
+import { type FleetDeps, reporter } from '../../service/client/support/fleet.ts';
+import type { CallOptions } from '../../service/client/types/calls.ts';
 import { machineTakes, type takes } from './arguments.ts';
 import { type CheckDeps, Checks } from './checks.ts';
 import { Ledger, newBooks, resultOf } from './ledger.ts';

@@ -12,8 +12,8 @@
  */
 
 import { createHash } from 'node:crypto';
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import type { FleetDeps } from '../../client/support/fleet.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import type { FleetDeps } from '../../service/client/support/fleet.ts';
 import { type Books, Ledger, newBooks, type Program, requireVersion } from './ledger.ts';
 import { type Head, parseHead, parseRecord, recordText, type streamsOf } from './records.ts';
 import { ValueReader, ValueWriter } from './values.ts';

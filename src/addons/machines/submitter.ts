@@ -7,10 +7,10 @@
  * ledger recognizes the repeat. An error that says "nothing was done" is true.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import { isTemporary } from '../../client/calls/holding-loop.ts';
-import { AbortWatch, abortReason, until } from '../../client/support/abort.ts';
-import type { CallOptions } from '../../client/types/calls.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import { isTemporary } from '../../service/client/calls/holding-loop.ts';
+import { AbortWatch, abortReason, until } from '../../service/client/support/abort.ts';
+import type { CallOptions } from '../../service/client/types/calls.ts';
 import { type Books, forgotten, resultOf } from './ledger.ts';
 import type { MachineDeps } from './snapshots.ts';
 

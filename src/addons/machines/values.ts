@@ -7,8 +7,8 @@
  * objects that appear twice. Anything else is rejected. The tokens are stored, and must not change.
  */
 
-import { invalidInput } from '../../base/errors.ts';
-import { hiddenPartOf } from '../../client/support/hidden-parts.ts';
+import { invalidInput } from '../../core/base/errors.ts';
+import { hiddenPartOf } from '../../service/client/support/hidden-parts.ts';
 
 /** A value that JSON has, or a type with one argument: for a container, its number of items. */
 export type Token = string | number | boolean | null | readonly [string, (string | number)?];

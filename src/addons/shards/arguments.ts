@@ -4,10 +4,16 @@
  */
 
 import * as v from 'valibot';
-import { callback, objectOf, wholeFrom } from '../../base/arguments.ts';
-import { call, callOptions, duration, lockName, repeating } from '../../client/arguments.ts';
-import { bytes, line } from '../../client/support/bytes.ts';
-import { shardsMax, shardValueBytesMax } from '../../model/limits.ts';
+import { callback, objectOf, wholeFrom } from '../../core/base/arguments.ts';
+import {
+  call,
+  callOptions,
+  duration,
+  lockName,
+  repeating,
+} from '../../service/client/arguments.ts';
+import { bytes, line } from '../../service/client/support/bytes.ts';
+import { shardsMax, shardValueBytesMax } from '../../service/model/limits.ts';
 import type { ShardHandler, ShardsOptions } from './shard-shapes.ts';
 
 /** The functions that check and parse the arguments of `client.shards`. */

@@ -11,14 +11,14 @@
  * only after the run of its handler has ended. Source: docs/adr/0021.
  */
 
-import { hasCode, QuorateError } from '../../base/errors.ts';
-import { isTemporary } from '../../client/calls/holding-loop.ts';
-import type { KeyCalls } from '../../client/calls/key-calls.ts';
-import type { Lease } from '../../client/calls/lease.ts';
-import { AbortWatch, FirstAbort, until } from '../../client/support/abort.ts';
-import type { Changes } from '../../client/support/changes.ts';
-import type { KeyAction } from '../../client/types/key-shapes.ts';
-import { parseShardKey, type shardKeysOf } from '../../proto/client/shard-keys.ts';
+import { hasCode, QuorateError } from '../../core/base/errors.ts';
+import { isTemporary } from '../../service/client/calls/holding-loop.ts';
+import type { KeyCalls } from '../../service/client/calls/key-calls.ts';
+import type { Lease } from '../../service/client/calls/lease.ts';
+import { AbortWatch, FirstAbort, until } from '../../service/client/support/abort.ts';
+import type { Changes } from '../../service/client/support/changes.ts';
+import type { KeyAction } from '../../service/client/types/key-shapes.ts';
+import { parseShardKey, type shardKeysOf } from '../../service/proto/client/shard-keys.ts';
 import { type RunDeps, ShardRun } from './shard-run.ts';
 import type { ShardTable } from './shard-table.ts';
 

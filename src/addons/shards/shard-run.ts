@@ -5,12 +5,12 @@
  * no later than the lock's. The run ends after the handler, unless that exceeds `stopMillis`.
  */
 
-import { Backoff } from '../../base/backoff.ts';
-import type { Clock } from '../../base/clock.ts';
-import { QuorateError } from '../../base/errors.ts';
-import { waitAtMost } from '../../base/node-clock.ts';
-import type { Lease } from '../../client/calls/lease.ts';
-import { FirstAbort, until } from '../../client/support/abort.ts';
+import { Backoff } from '../../core/base/backoff.ts';
+import type { Clock } from '../../core/base/clock.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import { waitAtMost } from '../../core/base/node-clock.ts';
+import type { Lease } from '../../service/client/calls/lease.ts';
+import { FirstAbort, until } from '../../service/client/support/abort.ts';
 import type { ShardHandler, ShardLock } from './shard-shapes.ts';
 
 /** The pause before a handler that has thrown is called again doubles between these bounds,

@@ -4,15 +4,15 @@
  */
 
 import { hash } from 'node:crypto';
-import { QuorateError } from '../../base/errors.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
-import { runWhileHolding } from '../../client/calls/holding-loop.ts';
-import type { Lease } from '../../client/calls/lease.ts';
-import { FirstAbort, until } from '../../client/support/abort.ts';
-import { Changes } from '../../client/support/changes.ts';
-import { type FleetDeps, namingGrant, reporter } from '../../client/support/fleet.ts';
-import type { CallOptions, Data } from '../../client/types/calls.ts';
-import { shardKeysOf } from '../../proto/client/shard-keys.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import { shellWord } from '../../core/base/text/shell-word.ts';
+import { runWhileHolding } from '../../service/client/calls/holding-loop.ts';
+import type { Lease } from '../../service/client/calls/lease.ts';
+import { FirstAbort, until } from '../../service/client/support/abort.ts';
+import { Changes } from '../../service/client/support/changes.ts';
+import { type FleetDeps, namingGrant, reporter } from '../../service/client/support/fleet.ts';
+import type { CallOptions, Data } from '../../service/client/types/calls.ts';
+import { shardKeysOf } from '../../service/proto/client/shard-keys.ts';
 import { shardsTakes, type takes } from './arguments.ts';
 import { otherCount, Participant } from './participant.ts';
 import type { ShardRun } from './shard-run.ts';

@@ -2,7 +2,7 @@
  * Options and results of `client.shards`: plain shapes, part of the public API.
  */
 
-import type { CallOptions, Data, Fence } from '../../client/types/calls.ts';
+import type { CallOptions, Data, Fence } from '../../service/client/types/calls.ts';
 
 /** Options of `shards`. */
 export interface ShardsOptions {

@@ -6,9 +6,9 @@
  * leave lowers none, so only the shards of a newcomer or a leaver move.
  */
 
-import type { KeyEvent, WatchedRevision } from '../../client/types/key-shapes.ts';
-import type { LeaseId } from '../../model/lease-id.ts';
-import { isWaitingKey, parseShardKey } from '../../proto/client/shard-keys.ts';
+import type { KeyEvent, WatchedRevision } from '../../service/client/types/key-shapes.ts';
+import type { LeaseId } from '../../service/model/lease-id.ts';
+import { isWaitingKey, parseShardKey } from '../../service/proto/client/shard-keys.ts';
 
 /** The key of a participant, or of an owned shard. */
 interface Entry {

@@ -9,8 +9,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { Adapter, type BroadcastOptions, type Room } from 'socket.io-adapter';
-import type { Fleet } from '../../client/types/fleet-shapes.ts';
-import { topicBytesMax } from '../../model/limits.ts';
+import type { Fleet } from '../../service/client/types/fleet-shapes.ts';
+import { topicBytesMax } from '../../service/model/limits.ts';
 import { type Codec, codecOf, type Packet, type Parser, type Parts } from './codec.ts';
 import { assertFits, Link, type Note } from './link.ts';
 import type { Member } from './peers.ts';

@@ -7,7 +7,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { messageBytesMax } from '../../model/limits.ts';
+import { messageBytesMax } from '../../service/model/limits.ts';
 import { type Member, Peers, probe, version } from './peers.ts';
 
 /** The pause before a question is repeated, milliseconds. */

@@ -7,7 +7,7 @@
 
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
-import type { Fleet } from '../../client/types/fleet-shapes.ts';
+import type { Fleet } from '../../service/client/types/fleet-shapes.ts';
 
 /** The version of the notes between adapters. Those of release 0.3.0 have none, and no tag. */
 export const version = '2';

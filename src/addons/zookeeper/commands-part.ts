@@ -2,7 +2,7 @@
  * What the command line has for ZooKeeper.
  */
 
-import type { CommandsPart } from '../../cli/commands-part.ts';
+import type { CommandsPart } from '../../service/cli/commands-part.ts';
 import { zk } from './cli/znode-commands.ts';
 
 /** The commands for ZooKeeper, by their heading in the help. */

@@ -2,7 +2,7 @@
  * The settings of ZooKeeper's protocol.
  */
 
-import { setting, type ValuesOf } from '../../server/settings/setting.ts';
+import { setting, type ValuesOf } from '../../service/server/settings/setting.ts';
 import {
   duration,
   file,
@@ -10,8 +10,8 @@ import {
   size,
   text,
   yesOrNo,
-} from '../../server/settings/setting-kinds.ts';
-import type { SettingsPart } from '../../server/settings/settings-part.ts';
+} from '../../service/server/settings/setting-kinds.ts';
+import type { SettingsPart } from '../../service/server/settings/settings-part.ts';
 
 /** The default port of ZooKeeper. */
 const zooKeeperPort = 2181;

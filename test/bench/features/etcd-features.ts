@@ -3,11 +3,11 @@
  */
 
 import assert from 'node:assert/strict';
-import type { Client } from '../../../src/client/client.ts';
+import { decode, encode, type Writable } from '../../../src/core/wire/protobuf.ts';
 import * as kv from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as lease from '../../../src/proto/generated/etcdserverpb/lease.ts';
 import * as lock from '../../../src/proto/generated/v3lockpb/lock.ts';
-import { decode, encode, type Writable } from '../../../src/wire/protobuf.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import { fieldsOf } from '../peers/protobuf.ts';
 import { type Feature, perCall, type Site, type Timing, times, together } from './site.ts';
 

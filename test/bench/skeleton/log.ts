@@ -5,10 +5,10 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Entry } from '../../../src/raft/types.ts';
-import type { DiskFile } from '../../../src/storage/disk/disk.ts';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
-import { WriteBuilder } from '../../../src/storage/segments/batch.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
+import type { DiskFile } from '../../../src/core/storage/disk/disk.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
+import { WriteBuilder } from '../../../src/core/storage/segments/batch.ts';
 
 const fileBytes = 64 * 1024 * 1024;
 

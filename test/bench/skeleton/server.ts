@@ -9,8 +9,8 @@
 
 import { createServer, type Socket } from 'node:net';
 import * as path from 'node:path';
-import type { Entry } from '../../../src/raft/types.ts';
-import { decodeEntries, encodeEntry } from '../../../src/storage/codecs/entry-codec.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
+import { decodeEntries, encodeEntry } from '../../../src/core/storage/codecs/entry-codec.ts';
 import { dial, TurnSocket } from '../peers/turn-socket.ts';
 import { indexPayload, readFrames, writeFrame } from './frames.ts';
 import { SkeletonLog } from './log.ts';

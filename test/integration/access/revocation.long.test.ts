@@ -12,14 +12,17 @@ import { join } from 'node:path';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { portOf } from '../../../src/base/encoding/addresses.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { connect } from '../../../src/client/connect.ts';
-import { revocationLists, writeClientFiles } from '../../../src/server/auth/own-certificates.ts';
-import { certificateId, revokedIds } from '../../../src/server/auth/revocation-list.ts';
-import { RevokedClients } from '../../../src/server/auth/revoked-clients.ts';
-import { readInTime } from '../../../src/server/auth/watched-files.ts';
-import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { portOf } from '../../../src/core/base/encoding/addresses.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { newSecretText } from '../../../src/core/transport/network/network-secret.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import {
+  revocationLists,
+  writeClientFiles,
+} from '../../../src/service/server/auth/own-certificates.ts';
+import { certificateId, revokedIds } from '../../../src/service/server/auth/revocation-list.ts';
+import { RevokedClients } from '../../../src/service/server/auth/revoked-clients.ts';
+import { readInTime } from '../../../src/service/server/auth/watched-files.ts';
 import { openssl, testWith } from '../../requirements.ts';
 import { secret, withStage } from '../../support/access/stage.ts';
 import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';

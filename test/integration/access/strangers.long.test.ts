@@ -6,9 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
 import { RangeRequest, RangeResponse } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { ServerOptions } from '../../../src/server/embed.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
 import {
   clientDoors,
   consoleServes,

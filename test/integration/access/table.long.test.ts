@@ -10,15 +10,22 @@ import * as assert from 'uvu/assert';
 import { calls as consoleCalls } from '../../../src/addons/console/backend/console-front.ts';
 import { etcdApi } from '../../../src/addons/etcd/front/etcd-api.ts';
 import { adminPages } from '../../../src/addons/zookeeper/front/monitoring.ts';
-import { Logins } from '../../../src/api/auth/logins.ts';
-import type { Api, Backend } from '../../../src/api/common/api.ts';
-import type { Method } from '../../../src/api/grpc/methods.ts';
-import { quorateApi } from '../../../src/api/quorate/quorate-api.ts';
-import { silentLog } from '../../../src/base/log.ts';
-import { nodeClock as clock } from '../../../src/base/node-clock.ts';
-import { actions, type Permission, spaces } from '../../../src/state/commands/auth-commands.ts';
-import { rangeOfNames, validateAccess } from '../../../src/state/commands/permission-names.ts';
-import { decode } from '../../../src/wire/protobuf.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { nodeClock as clock } from '../../../src/core/base/node-clock.ts';
+import { decode } from '../../../src/core/wire/protobuf.ts';
+import { Logins } from '../../../src/service/api/auth/logins.ts';
+import type { Api, Backend } from '../../../src/service/api/common/api.ts';
+import type { Method } from '../../../src/service/api/grpc/methods.ts';
+import { quorateApi } from '../../../src/service/api/quorate/quorate-api.ts';
+import {
+  actions,
+  type Permission,
+  spaces,
+} from '../../../src/service/state/commands/auth-commands.ts';
+import {
+  rangeOfNames,
+  validateAccess,
+} from '../../../src/service/state/commands/permission-names.ts';
 import {
   callBatch,
   callGrpc,

@@ -5,11 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Client, connect } from '../../../src/client/connect.ts';
-import { encodeValue } from '../../../src/client/support/structured.ts';
 import type { EntityContext, QuorateError } from '../../../src/index.ts';
-import type { Permission } from '../../../src/state/commands/auth-commands.ts';
-import { rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import { type Client, connect } from '../../../src/service/client/connect.ts';
+import { encodeValue } from '../../../src/service/client/support/structured.ts';
+import type { Permission } from '../../../src/service/state/commands/auth-commands.ts';
+import { rangeOfNames } from '../../../src/service/state/commands/permission-names.ts';
 import { openBatch, requestBytes } from '../../support/access/callers.ts';
 import { password, type Stage, secret, withStage } from '../../support/access/stage.ts';
 import { errorOf } from '../../support/caught-errors.ts';

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../src/base/text/units.ts';
+import { mebibyte } from '../../../src/core/base/text/units.ts';
 import { liveBytes } from '../../support/api/live-memory.ts';
 import { AuthClient } from '../../support/etcd/auth-client.ts';
 import { within } from '../../support/process/servers.ts';

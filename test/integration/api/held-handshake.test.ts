@@ -8,12 +8,12 @@ import { type ClientHttp2Session, connect } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
-import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
-import { silentLog } from '../../../src/base/log.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { ClientMemory } from '../../../src/service/api/admission/client-memory.ts';
+import { GrpcFront } from '../../../src/service/api/http/grpc-front.ts';
+import { nodeLogins } from '../../../src/service/server/auth/node-logins.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
 import { within } from '../../support/process/servers.ts';
 
 /** A front whose replica has not answered its first read. */

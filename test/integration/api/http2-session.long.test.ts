@@ -12,12 +12,12 @@ import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Call } from '../../../src/api/grpc/methods.ts';
-import { portOf } from '../../../src/base/encoding/addresses.ts';
+import { portOf } from '../../../src/core/base/encoding/addresses.ts';
+import { clientProtocol } from '../../../src/core/transport/network/client-encryption.ts';
+import { encode } from '../../../src/core/wire/protobuf.ts';
 import { PutRequest, RangeRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import { batchHeaders } from '../../../src/proto/grpc/batch-headers.ts';
-import { clientProtocol } from '../../../src/transport/network/client-encryption.ts';
-import { encode } from '../../../src/wire/protobuf.ts';
+import type { Call } from '../../../src/service/api/grpc/methods.ts';
+import { batchHeaders } from '../../../src/service/proto/grpc/batch-headers.ts';
 import {
   frame,
   frameFlag,

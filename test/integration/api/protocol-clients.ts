@@ -5,10 +5,10 @@
 import { connect as connectHttp2 } from 'node:http2';
 import { createConnection } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { hostOf, portOf } from '../../../src/base/encoding/addresses.ts';
+import { hostOf, portOf } from '../../../src/core/base/encoding/addresses.ts';
+import { decode, encode } from '../../../src/core/wire/protobuf.ts';
 import * as etcd from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import { decode, encode } from '../../../src/wire/protobuf.ts';
 import { u32 } from '../../support/api/http2-frames.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';
 

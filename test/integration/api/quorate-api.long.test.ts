@@ -11,8 +11,6 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { loadFileDescriptorSetFromBuffer, type PackageDefinition } from '@grpc/proto-loader';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
-import { connect } from '../../../src/client/connect.ts';
 import {
   HealthCheckRequest,
   HealthCheckResponse,
@@ -21,7 +19,9 @@ import {
   ReflectionRequest,
   ReflectionResponse,
 } from '../../../src/proto/generated/grpc/reflection/v1/reflection.ts';
-import type { Server } from '../../../src/server/server.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import type { Server } from '../../../src/service/server/server.ts';
 import {
   definitions,
   failureText,

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Server } from '../../../src/server/server.ts';
+import type { Server } from '../../../src/service/server/server.ts';
 import { openBatch } from '../../support/access/callers.ts';
 import { call } from '../../support/api/batch-line.ts';
 import { GrpcClient, type Message } from '../../support/api/grpc-client.ts';

@@ -7,15 +7,15 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { connect as connectTls, createServer as listenTls } from 'node:tls';
 import * as assert from 'uvu/assert';
-import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
-import type { Call, ClientPath, Method } from '../../../src/api/grpc/methods.ts';
-import { GrpcFront } from '../../../src/api/http/grpc-front.ts';
-import { silentLog } from '../../../src/base/log.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { clientTls, offerOf } from '../../../src/core/transport/network/client-encryption.ts';
 import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import { nodeLogins } from '../../../src/server/auth/node-logins.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.ts';
+import { ClientMemory } from '../../../src/service/api/admission/client-memory.ts';
+import type { Call, ClientPath, Method } from '../../../src/service/api/grpc/methods.ts';
+import { GrpcFront } from '../../../src/service/api/http/grpc-front.ts';
+import { nodeLogins } from '../../../src/service/server/auth/node-logins.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
 
 /** Connects to such a front. @param protocol for ALPN */
 export async function streamFront(protocol: string, client: Partial<ClientPath> = {}) {

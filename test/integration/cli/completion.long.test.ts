@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { suggest } from '../../../src/cli/common/usage.ts';
-import { buildProgram } from '../../../src/cli/program.ts';
+import { suggest } from '../../../src/service/cli/common/usage.ts';
+import { buildProgram } from '../../../src/service/cli/program.ts';
 import { testWith, tool } from '../../requirements.ts';
 
 const program = buildProgram({ code: 0 });

@@ -8,8 +8,8 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CommandContext } from '../../../src/cli/common/context.ts';
-import type { CallOptions } from '../../../src/client/types/calls.ts';
+import { CommandContext } from '../../../src/service/cli/common/context.ts';
+import type { CallOptions } from '../../../src/service/client/types/calls.ts';
 import { CommandStage, closeStages } from '../../support/cli/command-stage.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 

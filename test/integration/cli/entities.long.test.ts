@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { EntityContext } from '../../../src/addons/entities/entity-shapes.ts';
-import { connect } from '../../../src/client/connect.ts';
+import { connect } from '../../../src/service/client/connect.ts';
 import { errorOf } from '../../support/caught-errors.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { eventually } from '../../support/process/eventually.ts';

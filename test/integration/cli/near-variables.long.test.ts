@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readConfig } from '../../../src/server/settings/config.ts';
+import { readConfig } from '../../../src/service/server/settings/config.ts';
 
 /** What make says. The port is invalid, so that no server starts in any case. */
 function make(words: string, variables: Readonly<Record<string, string>> = {}): string {

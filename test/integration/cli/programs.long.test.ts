@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Client, connect } from '../../../src/client/connect.ts';
+import { type Client, connect } from '../../../src/service/client/connect.ts';
 import { password, secret, withStage } from '../../support/access/stage.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { eventually } from '../../support/process/eventually.ts';

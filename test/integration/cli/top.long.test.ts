@@ -6,11 +6,11 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Client, connect } from '../../../src/client/connect.ts';
-import type { TopReport } from '../../../src/client/types/top-shapes.ts';
 import { KVDefinition, WatchDefinition } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import { QuorateDefinition } from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import { rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import { type Client, connect } from '../../../src/service/client/connect.ts';
+import type { TopReport } from '../../../src/service/client/types/top-shapes.ts';
+import { rangeOfNames } from '../../../src/service/state/commands/permission-names.ts';
 import { password, secret, withStage } from '../../support/access/stage.ts';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';

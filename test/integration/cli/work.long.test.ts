@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { onEndSignals } from '../../../src/cli/common/signals.ts';
+import { onEndSignals } from '../../../src/service/cli/common/signals.ts';
 import { closeStages, runWith } from '../../support/cli/command-stage.ts';
 import { ShellStage } from '../../support/cli/shell-stage.ts';
 import { within } from '../../support/process/servers.ts';

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
+import { connect } from '../../../src/service/client/connect.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
 import { etcd, etcdctl, RealEtcd } from '../../support/etcd/real-etcd.ts';
 import { ZkClient } from '../../support/zookeeper/zk-client.ts';

@@ -6,8 +6,8 @@
 import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
-import { connect } from '../../../src/client/connect.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import { connect } from '../../../src/service/client/connect.ts';
 import { findingsOf } from './browser.ts';
 import { client, page, stage, visit } from './shared-page.ts';
 

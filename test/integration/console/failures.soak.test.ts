@@ -11,7 +11,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import { testWith } from '../../requirements.ts';
 import { quorate } from '../../support/process/commands.ts';
 import { Servers } from '../../support/process/servers.ts';

@@ -6,7 +6,7 @@
 import { hostname } from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
+import { connect } from '../../../src/service/client/connect.ts';
 import { client, holdBack, page, stage, stored, visit } from './shared-page.ts';
 
 const value = () => page.getByLabel('Value', { exact: true });

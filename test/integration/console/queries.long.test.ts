@@ -8,9 +8,9 @@ import { clusterLoad } from '../../../src/addons/console/backend/cluster-load.ts
 import { LoadHistory } from '../../../src/addons/console/backend/load-history.ts';
 import type { ResponseOf } from '../../../src/addons/console/page/server.ts';
 import type { Change, Space } from '../../../src/addons/console/page/stored.ts';
-import { Meters } from '../../../src/base/metrics/meters.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { textBytes } from '../../../src/base/text/byte-text.ts';
+import { Meters } from '../../../src/core/base/metrics/meters.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { textBytes } from '../../../src/core/base/text/byte-text.ts';
 import type { Locks_Queue } from '../../../src/proto/generated/quorate/console/v1/console.ts';
 import { sample } from '../../soak.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';

@@ -3,8 +3,8 @@
  */
 
 import { hashSync } from 'bcryptjs';
-import type { Client } from '../../../src/client/client.ts';
-import { type Names, rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import { type Names, rangeOfNames } from '../../../src/service/state/commands/permission-names.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
 
 /** The versions of one key, the oldest first. */

@@ -5,7 +5,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import { type Requirement, testWith } from '../../requirements.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
 import { browserProgram, handsOn, openPage, startBrowser } from './browser.ts';

@@ -12,14 +12,14 @@ import {
   rewordings,
 } from '../../../src/addons/console/backend/event-sentences.ts';
 import { clusterEvents, Timeline } from '../../../src/addons/console/backend/timeline.ts';
-import type { Clock } from '../../../src/base/clock.ts';
-import { type LogFields, silentLog } from '../../../src/base/log.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import { type LogFields, silentLog } from '../../../src/core/base/log.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { logNote } from '../../../src/core/replica/consensus/driver.ts';
+import { controlBytesMax } from '../../../src/core/transport/messages/control-codec.ts';
+import { encode } from '../../../src/core/wire/protobuf.ts';
 import { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.ts';
-import { logNote } from '../../../src/replica/consensus/driver.ts';
-import { controlBytesMax } from '../../../src/transport/messages/control-codec.ts';
-import { encode } from '../../../src/wire/protobuf.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
 import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.ts';
 
 /** A message that begins like this is a sentence, and the timeline shows it unchanged. */
@@ -33,34 +33,34 @@ function hasSentence(message: string): boolean {
  * a sentence, or is found or listed where it is written. */
 const madeElsewhere = {
   // They pass on the events of others.
-  'base/progress-log.ts': 1,
+  'core/base/progress-log.ts': 1,
   'addons/zookeeper/front/connections.ts': 1,
   'addons/console/backend/timeline.ts': 1,
-  'replica/consensus/driver.ts': 1,
-  'replica/snapshots/snapshot-sender.ts': 1,
-  'storage/log/log-cleaner.ts': 1,
-  'server/thread/server-thread.ts': 1,
+  'core/replica/consensus/driver.ts': 1,
+  'core/replica/snapshots/snapshot-sender.ts': 1,
+  'core/storage/log/log-cleaner.ts': 1,
+  'service/server/thread/server-thread.ts': 1,
   // Their messages are in `unfound`.
-  'cluster/join/catch-up.ts': 2,
+  'core/cluster/join/catch-up.ts': 2,
   // They log the texts of errors and warnings.
-  'transport/libp2p/connections/libp2p-transport.ts': 1,
-  'replica/leader-tracker.ts': 2,
-  'server/process/logger.ts': 1,
-  'server/process/run.ts': 1,
-  'server/auth/security.ts': 1,
-  'server/running-server.ts': 1,
-  'client/support/refusals.ts': 1,
+  'core/transport/libp2p/connections/libp2p-transport.ts': 1,
+  'core/replica/leader-tracker.ts': 2,
+  'service/server/process/logger.ts': 1,
+  'service/server/process/run.ts': 1,
+  'service/server/auth/security.ts': 1,
+  'service/server/running-server.ts': 1,
+  'service/client/support/refusals.ts': 1,
   // It logs the sentences of client/fleet/program.ts.
-  'server/with-program.ts': 1,
+  'service/server/with-program.ts': 1,
 };
 
 /** Events that are logged at the level `debug` or by way of a table, and their files. */
 const unfound = {
-  'catching up': 'cluster/join/catch-up.ts',
-  'caught up with the cluster': 'cluster/join/catch-up.ts',
-  'applying the log': 'cluster/join/catch-up.ts',
-  'a member is suspected to be dead': 'cluster/gossip/gossip-sender.ts',
-  'a suspected member is alive': 'cluster/gossip/gossip.ts',
+  'catching up': 'core/cluster/join/catch-up.ts',
+  'caught up with the cluster': 'core/cluster/join/catch-up.ts',
+  'applying the log': 'core/cluster/join/catch-up.ts',
+  'a member is suspected to be dead': 'core/cluster/gossip/gossip-sender.ts',
+  'a suspected member is alive': 'core/cluster/gossip/gossip.ts',
 };
 
 const events = [

@@ -8,7 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
-import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { newSecretText } from '../../../src/core/transport/network/network-secret.ts';
 import { testWith } from '../../requirements.ts';
 import {
   chartDirectory,

@@ -11,8 +11,8 @@ import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
-import { readConfig, type ServerConfig } from '../../../src/server/settings/config.ts';
-import { writeNewSecret } from '../../../src/transport/network/secret-file.ts';
+import { writeNewSecret } from '../../../src/core/transport/network/secret-file.ts';
+import { readConfig, type ServerConfig } from '../../../src/service/server/settings/config.ts';
 import { testWith, tool } from '../../requirements.ts';
 import { imageEnvironment } from '../../support/deploy/pod.ts';
 

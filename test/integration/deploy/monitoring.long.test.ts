@@ -9,7 +9,7 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
+import { connect } from '../../../src/service/client/connect.ts';
 import { findPrograms, testWith, tool } from '../../requirements.ts';
 import { GrpcClient } from '../../support/api/grpc-client.ts';
 import { createTestServer } from '../../support/server/test-server.ts';

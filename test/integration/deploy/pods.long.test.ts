@@ -9,7 +9,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
 import { labRequirements } from '../../lab/lab-requirements.ts';
 import { Network } from '../../lab/network.ts';
 import { openssl, testWith } from '../../requirements.ts';

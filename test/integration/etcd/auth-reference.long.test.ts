@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { AuthClient, bytes, type MethodName, methods } from '../../support/etcd/auth-client.ts';
 import type { Answer } from '../../support/etcd/etcd-client.ts';
 import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';

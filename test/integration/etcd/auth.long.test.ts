@@ -6,8 +6,8 @@
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
-import type { ServerOptions } from '../../../src/server/embed.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
 import { failureText, GrpcClient } from '../../support/api/grpc-client.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
 import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.ts';

@@ -9,13 +9,13 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { MessageType, Writable } from '../../../src/core/wire/protobuf.ts';
 import * as clusterProto from '../../../src/proto/generated/etcdserverpb/cluster.ts';
 import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
 import * as electionProto from '../../../src/proto/generated/v3electionpb/election.ts';
 import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
-import type { Server } from '../../../src/server/server.ts';
-import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
+import type { Server } from '../../../src/service/server/server.ts';
 import { EtcdClient } from '../../support/etcd/etcd-client.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 

@@ -10,7 +10,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { type Answer, EtcdClient } from '../../support/etcd/etcd-client.ts';
 import { type RandomCall, RandomCalls, send } from '../../support/etcd/random-calls.ts';
 import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';

@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Writable } from '../../../src/core/wire/protobuf.ts';
 import { WatchRequest, WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { Writable } from '../../../src/wire/protobuf.ts';
 import type { EtcdClient, OpenCall } from '../../support/etcd/etcd-client.ts';
 
 type Request = Writable<WatchRequest>;

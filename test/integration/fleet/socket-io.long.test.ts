@@ -11,7 +11,7 @@ import { io, type Socket } from 'socket.io-client';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createAdapter } from '../../../src/addons/socket-io/adapter.ts';
-import type { Fleet } from '../../../src/client/types/fleet-shapes.ts';
+import type { Fleet } from '../../../src/service/client/types/fleet-shapes.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { Running } from '../../support/process/running.ts';

@@ -3,10 +3,10 @@
  */
 
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { MessageType, Writable } from '../../../src/core/wire/protobuf.ts';
 import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
-import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
 import { EtcdClient } from '../../support/etcd/etcd-client.ts';
 import { RandomCalls, send } from '../../support/etcd/random-calls.ts';
 

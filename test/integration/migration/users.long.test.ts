@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { restoreEtcd } from '../../../src/addons/etcd/migrate/etcd-restore.ts';
 import { type MirrorState, mirror } from '../../../src/addons/etcd/migrate/mirror.ts';
-import { connect } from '../../../src/client/connect.ts';
+import { connect } from '../../../src/service/client/connect.ts';
 import { AuthClient, bytes } from '../../support/etcd/auth-client.ts';
 import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.ts';
 import { createTestServer } from '../../support/server/test-server.ts';

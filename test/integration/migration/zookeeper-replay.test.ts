@@ -13,7 +13,7 @@ import {
 } from '../../../src/addons/zookeeper/migrate/zookeeper-files.ts';
 import { StoredNodes } from '../../../src/addons/zookeeper/migrate/zookeeper-nodes.ts';
 import { Replay } from '../../../src/addons/zookeeper/migrate/zookeeper-replay.ts';
-import { Rows } from '../../../src/state/rows/rows.ts';
+import { Rows } from '../../../src/service/state/rows/rows.ts';
 
 interface Transaction {
   readonly code: number;

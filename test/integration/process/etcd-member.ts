@@ -3,7 +3,7 @@
  */
 
 import { join } from 'node:path';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { type Host, ServerProcess, type Servers } from '../../support/process/servers.ts';
 

@@ -8,14 +8,14 @@ import * as http from 'node:http';
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
 import { etcdApi } from '../../../src/addons/etcd/front/etcd-api.ts';
-import type { Api, Backend } from '../../../src/api/common/api.ts';
-import type { Method } from '../../../src/api/grpc/methods.ts';
-import { quorateApi } from '../../../src/api/quorate/quorate-api.ts';
-import { commandBytesMax } from '../../../src/base/limits.ts';
-import { silentLog } from '../../../src/base/log.ts';
-import { nodeClock as clock } from '../../../src/base/node-clock.ts';
-import { batchRecordsMax, keyBytesMax } from '../../../src/model/limits.ts';
-import { decode } from '../../../src/wire/protobuf.ts';
+import { commandBytesMax } from '../../../src/core/base/limits.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { nodeClock as clock } from '../../../src/core/base/node-clock.ts';
+import { decode } from '../../../src/core/wire/protobuf.ts';
+import type { Api, Backend } from '../../../src/service/api/common/api.ts';
+import type { Method } from '../../../src/service/api/grpc/methods.ts';
+import { quorateApi } from '../../../src/service/api/quorate/quorate-api.ts';
+import { batchRecordsMax, keyBytesMax } from '../../../src/service/model/limits.ts';
 import { sample } from '../../soak.ts';
 import {
   callBatch,

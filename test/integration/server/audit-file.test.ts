@@ -5,11 +5,11 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Audit } from '../../../src/api/auth/audit.ts';
-import type { Clock } from '../../../src/base/clock.ts';
-import { silentLog } from '../../../src/base/log.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { AuditFile } from '../../../src/server/auth/audit-file.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { Audit } from '../../../src/service/api/auth/audit.ts';
+import { AuditFile } from '../../../src/service/server/auth/audit-file.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
 

@@ -8,22 +8,26 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { QuorateError } from '../../../src/base/errors.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import type { Store } from '../../../src/base/store.ts';
-import { type Client, connect } from '../../../src/client/connect.ts';
-import type { Server } from '../../../src/server/server.ts';
-import { bulkTables } from '../../../src/state/rows/tables.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Store } from '../../../src/core/base/store.ts';
+import { type Client, connect } from '../../../src/service/client/connect.ts';
+import type { Server } from '../../../src/service/server/server.ts';
+import { bulkTables } from '../../../src/service/state/rows/tables.ts';
 import {
   type BackupSummary,
   readWhole,
   saveBackup,
   verifyBackup,
-} from '../../../src/tools/backup/backup.ts';
-import { restoreBackup, restoreFrom, sourceOf } from '../../../src/tools/backup/restore-backup.ts';
-import { saveFile } from '../../../src/tools/backup/save-file.ts';
-import { withDamageCheck, withStoreIn } from '../../../src/tools/temporary-store.ts';
-import { verifyDirectory } from '../../../src/tools/verify/verify.ts';
+} from '../../../src/service/tools/backup/backup.ts';
+import {
+  restoreBackup,
+  restoreFrom,
+  sourceOf,
+} from '../../../src/service/tools/backup/restore-backup.ts';
+import { saveFile } from '../../../src/service/tools/backup/save-file.ts';
+import { withDamageCheck, withStoreIn } from '../../../src/service/tools/temporary-store.ts';
+import { verifyDirectory } from '../../../src/service/tools/verify/verify.ts';
 import { MemoryStore } from '../../sim/env/memory-store.ts';
 import { rejectionOf } from '../../support/caught-errors.ts';
 import { createTestServer } from '../../support/server/test-server.ts';

@@ -12,16 +12,16 @@ import * as path from 'node:path';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
-import { directoryAt } from '../../../src/server/data-directory/directory-access.ts';
-import type { ServerOptions } from '../../../src/server/embed.ts';
-import type { Server } from '../../../src/server/server.ts';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
-} from '../../../src/storage/directory/directory-files.ts';
-import { promised } from '../../../src/storage/disk/disk-errors.ts';
+} from '../../../src/core/storage/directory/directory-files.ts';
+import { promised } from '../../../src/core/storage/disk/disk-errors.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import { directoryAt } from '../../../src/service/server/data-directory/directory-access.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
+import type { Server } from '../../../src/service/server/server.ts';
 import { AuthClient } from '../../support/etcd/auth-client.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { freePort } from '../../support/process/free-port.ts';
@@ -41,7 +41,7 @@ function serve(data: string, more: ServerOptions = {}): Promise<Server> {
 function program(name: string, body: string) {
   const file = path.join(directory, `${name}.mjs`);
   const head = `
-    import { createServer } from ${JSON.stringify(path.resolve('src/server/embed.ts'))};
+    import { createServer } from ${JSON.stringify(path.resolve('src/service/server/embed.ts'))};
     const place = (name) => ({ listen: '127.0.0.1:0', mdns: false, segmentBytesMax: 4 << 20,
       data: ${JSON.stringify(directory)} + '/' + name });`;
   fs.writeFileSync(file, head + body);

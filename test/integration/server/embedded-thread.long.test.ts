@@ -15,7 +15,7 @@ import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../src/base/log.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
 import type * as library from '../../../src/index.ts';
 import { eventually } from '../../support/process/eventually.ts';
 

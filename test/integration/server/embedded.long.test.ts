@@ -11,12 +11,16 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
-import { connect } from '../../../src/client/connect.ts';
-import type { Consistency } from '../../../src/proto/client/client-messages.ts';
-import { createServer, createServerBy, type ServerOptions } from '../../../src/server/embed.ts';
-import { type Server, startServer } from '../../../src/server/server.ts';
-import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { newSecretText } from '../../../src/core/transport/network/network-secret.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import type { Consistency } from '../../../src/service/proto/client/client-messages.ts';
+import {
+  createServer,
+  createServerBy,
+  type ServerOptions,
+} from '../../../src/service/server/embed.ts';
+import { type Server, startServer } from '../../../src/service/server/server.ts';
 import { freePort } from '../../support/process/free-port.ts';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-embedded-'));
@@ -161,7 +165,7 @@ test('a program ends when its work is done, closed or not, and not before', asyn
   await using server = await serve('outlived');
   const targets = JSON.stringify(server.addresses);
   const head = [
-    `import { connect } from './src/client/connect.ts';`,
+    `import { connect } from './src/service/client/connect.ts';`,
     // Compiling on the way takes longer than a connection may.
     `const client = await connect({ targets: ${targets}, timeoutMillis: 30_000 });`,
   ];
@@ -186,7 +190,7 @@ test('a program ends when its work is done, closed or not, and not before', asyn
 test('nothing of a server keeps a program from ending once it has stopped', async () => {
   const place = { id: 'brief', listen: '127.0.0.1:0', data: path.join(directory, 'brief') };
   const lines = [
-    `import { createServer } from './src/server/embed.ts';`,
+    `import { createServer } from './src/service/server/embed.ts';`,
     `const server = await createServer(${JSON.stringify({ ...place, mdns: false })});`,
     `await server.stop();`,
     // Runs only if something else keeps the program alive for so long. Two timers of libp2p

@@ -12,22 +12,22 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { hasCode } from '../../../src/base/errors.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
-import type { Entry } from '../../../src/raft/types.ts';
-import { Backups } from '../../../src/server/backup/backups.ts';
-import type { AgentReport } from '../../../src/server/backup/commands.ts';
-import { type BackupSummary, saveBackup } from '../../../src/tools/backup/backup.ts';
-import { runRound } from '../../../src/tools/backup/continuous/agent.ts';
+import { hasCode } from '../../../src/core/base/errors.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
+import { Backups } from '../../../src/service/server/backup/backups.ts';
+import type { AgentReport } from '../../../src/service/server/backup/commands.ts';
+import { type BackupSummary, saveBackup } from '../../../src/service/tools/backup/backup.ts';
+import { runRound } from '../../../src/service/tools/backup/continuous/agent.ts';
 import {
   onlyCluster,
   type RecoveryTarget,
   restoreToPoint,
-} from '../../../src/tools/backup/continuous/recovery.ts';
-import { patienceMillis } from '../../../src/tools/backup/continuous/retrying-store.ts';
-import { Shipper } from '../../../src/tools/backup/continuous/shipper.ts';
-import { writeOnce } from '../../../src/tools/backup/continuous/write-once.ts';
+} from '../../../src/service/tools/backup/continuous/recovery.ts';
+import { patienceMillis } from '../../../src/service/tools/backup/continuous/retrying-store.ts';
+import { Shipper } from '../../../src/service/tools/backup/continuous/shipper.ts';
+import { writeOnce } from '../../../src/service/tools/backup/continuous/write-once.ts';
 import { sample } from '../../soak.ts';
 import { type Call, type Fault, faults, OddS3 } from '../../support/backup/odd-s3.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

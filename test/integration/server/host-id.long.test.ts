@@ -7,7 +7,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { detectHostId } from '../../../src/server/host-id.ts';
+import { detectHostId } from '../../../src/service/server/host-id.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';
 
 /** The id of a machine with this name. @param bootId null: it is not Linux */

@@ -8,9 +8,9 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
-import { memoryBudget } from '../../../src/server/settings/memory-budget.ts';
-import { checkMemory, checkSpace } from '../../../src/tools/doctor/machine-checks.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import { memoryBudget } from '../../../src/service/server/settings/memory-budget.ts';
+import { checkMemory, checkSpace } from '../../../src/service/tools/doctor/machine-checks.ts';
 import { eventually } from '../../support/process/eventually.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 

@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../src/base/text/units.ts';
+import { mebibyte } from '../../../src/core/base/text/units.ts';
 import type { Server } from '../../../src/index.ts';
 import { errorOf, rejectionOf } from '../../support/caught-errors.ts';
 import { eventually } from '../../support/process/eventually.ts';

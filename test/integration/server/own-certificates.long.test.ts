@@ -9,11 +9,14 @@ import { mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { silentLog } from '../../../src/base/log.ts';
-import { statusText } from '../../../src/cli/cluster/status-text.ts';
-import { connect } from '../../../src/client/connect.ts';
-import { ownCertificates, writeClientFiles } from '../../../src/server/auth/own-certificates.ts';
-import { newSecretText, parseSecret } from '../../../src/transport/network/network-secret.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { newSecretText, parseSecret } from '../../../src/core/transport/network/network-secret.ts';
+import { statusText } from '../../../src/service/cli/cluster/status-text.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import {
+  ownCertificates,
+  writeClientFiles,
+} from '../../../src/service/server/auth/own-certificates.ts';
 import { openssl, testWith } from '../../requirements.ts';
 import { etcdctl, testWithEtcd } from '../../support/etcd/real-etcd.ts';
 import { createTestServer } from '../../support/server/test-server.ts';

@@ -8,13 +8,13 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Client, connect } from '../../../src/client/connect.ts';
-import type { ServerOptions } from '../../../src/server/embed.ts';
+import { newSecretText } from '../../../src/core/transport/network/network-secret.ts';
+import { type Client, connect } from '../../../src/service/client/connect.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
 import {
   BackupFolder,
   restorableSpans,
-} from '../../../src/tools/backup/continuous/backup-folder.ts';
-import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+} from '../../../src/service/tools/backup/continuous/backup-folder.ts';
 import { linux, testWith } from '../../requirements.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
 import { ConsoleStage } from '../../support/console/console-stage.ts';

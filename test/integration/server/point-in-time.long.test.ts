@@ -9,16 +9,19 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
-import { generateBackupKey, readBackupKeys } from '../../../src/server/backup/backup-keys.ts';
-import { temporaryNameFor } from '../../../src/server/backup/commands.ts';
-import { runAgent } from '../../../src/tools/backup/continuous/agent.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import {
+  generateBackupKey,
+  readBackupKeys,
+} from '../../../src/service/server/backup/backup-keys.ts';
+import { temporaryNameFor } from '../../../src/service/server/backup/commands.ts';
+import { runAgent } from '../../../src/service/tools/backup/continuous/agent.ts';
 import {
   BackupFolder,
   restorableSpans,
-} from '../../../src/tools/backup/continuous/backup-folder.ts';
-import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.ts';
-import { restoreOnce } from '../../../src/tools/backup/continuous/restore-request.ts';
+} from '../../../src/service/tools/backup/continuous/backup-folder.ts';
+import { restoreToPoint } from '../../../src/service/tools/backup/continuous/recovery.ts';
+import { restoreOnce } from '../../../src/service/tools/backup/continuous/restore-request.ts';
 import { sample } from '../../soak.ts';
 import { messageOf } from '../../support/caught-errors.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

@@ -8,7 +8,10 @@ import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect, type Shards } from '../../../src/index.ts';
-import { namesOfRange, rangeOfNames } from '../../../src/state/commands/permission-names.ts';
+import {
+  namesOfRange,
+  rangeOfNames,
+} from '../../../src/service/state/commands/permission-names.ts';
 import { password, withStage } from '../../support/access/stage.ts';
 import { errorOf } from '../../support/caught-errors.ts';
 import { eventually } from '../../support/process/eventually.ts';
@@ -80,7 +83,7 @@ test('the shards of a killed process move, and the metrics count them', async ()
   const server = await fleet.start('a', { metricsListen });
   await using client = await connect({ server, timeoutMillis });
   const program = `
-    const { connect } = await import('./src/client/connect.ts');
+    const { connect } = await import('./src/service/client/connect.ts');
     const client = await connect({ targets: ['${server.addresses[0]}'], timeoutMillis: 60000 });
     client.shards('rooms', { count: 4, value: 'k', ttlMillis: 3000 }, () => {});`;
   const flags = ['--input-type=module', '--eval', program];

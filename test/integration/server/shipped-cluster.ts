@@ -6,19 +6,19 @@
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { QuorateError } from '../../../src/base/errors.ts';
-import { type Client, connect } from '../../../src/client/connect.ts';
-import type { BackupKeys } from '../../../src/server/backup/backup-keys.ts';
-import type { Server } from '../../../src/server/server.ts';
-import { saveBackup } from '../../../src/tools/backup/backup.ts';
-import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.ts';
-import { DirectoryStore } from '../../../src/tools/backup/continuous/object-store.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import { type Client, connect } from '../../../src/service/client/connect.ts';
+import type { BackupKeys } from '../../../src/service/server/backup/backup-keys.ts';
+import type { Server } from '../../../src/service/server/server.ts';
+import { saveBackup } from '../../../src/service/tools/backup/backup.ts';
+import { BackupFolder } from '../../../src/service/tools/backup/continuous/backup-folder.ts';
+import { DirectoryStore } from '../../../src/service/tools/backup/continuous/object-store.ts';
 import {
   type RecoveryTarget,
   restoreToPoint,
-} from '../../../src/tools/backup/continuous/recovery.ts';
-import { RetryingStore } from '../../../src/tools/backup/continuous/retrying-store.ts';
-import { Shipper } from '../../../src/tools/backup/continuous/shipper.ts';
+} from '../../../src/service/tools/backup/continuous/recovery.ts';
+import { RetryingStore } from '../../../src/service/tools/backup/continuous/retrying-store.ts';
+import { Shipper } from '../../../src/service/tools/backup/continuous/shipper.ts';
 import { StoreClock } from '../../support/backup/store-clock.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 

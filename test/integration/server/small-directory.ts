@@ -5,31 +5,31 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { connect } from '../../../src/client/connect.ts';
-import type { Entry, LogBase, Membership } from '../../../src/raft/types.ts';
-import { restoreMachine } from '../../../src/replica/consensus/restore.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Command } from '../../../src/state/commands/commands.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import { machineFactory } from '../../../src/state/restoring.ts';
-import { StateChunks } from '../../../src/state/snapshots/state-codec.ts';
-import { machineVersions } from '../../../src/state/versions.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import type { Entry, LogBase, Membership } from '../../../src/core/raft/types.ts';
+import { restoreMachine } from '../../../src/core/replica/consensus/restore.ts';
 import {
   type Identity,
   loadIdentity,
   saveAddressBook,
   saveBootstrap,
-} from '../../../src/storage/directory/directory-files.ts';
-import type { Done } from '../../../src/storage/disk/disk.ts';
-import { promised } from '../../../src/storage/disk/disk-errors.ts';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
-import { reserveName } from '../../../src/storage/log/disk-space-guard.ts';
-import { type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
-import { writeWhole } from '../../../src/storage/segments/segment-files.ts';
-import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.ts';
-import { saveBackup } from '../../../src/tools/backup/backup.ts';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.ts';
+} from '../../../src/core/storage/directory/directory-files.ts';
+import type { Done } from '../../../src/core/storage/disk/disk.ts';
+import { promised } from '../../../src/core/storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
+import { reserveName } from '../../../src/core/storage/log/disk-space-guard.ts';
+import { type OpenedWal, openWal } from '../../../src/core/storage/log/open-wal.ts';
+import { writeWhole } from '../../../src/core/storage/segments/segment-files.ts';
+import { SnapshotFiles } from '../../../src/core/storage/snapshots/snapshot-files.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Command } from '../../../src/service/state/commands/commands.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
+import { machineFactory } from '../../../src/service/state/restoring.ts';
+import { StateChunks } from '../../../src/service/state/snapshots/state-codec.ts';
+import { machineVersions } from '../../../src/service/state/versions.ts';
+import { saveBackup } from '../../../src/service/tools/backup/backup.ts';
+import { restoreBackup } from '../../../src/service/tools/backup/restore-backup.ts';
 import { MemoryStore } from '../../sim/env/memory-store.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { text } from '../../support/state/fixtures.ts';

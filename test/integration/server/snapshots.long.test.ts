@@ -6,12 +6,12 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Log, LogFields } from '../../../src/base/log.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { connect } from '../../../src/client/connect.ts';
-import { closeOpened } from '../../../src/replica/data-directory.ts';
-import { openDataDirectory } from '../../../src/server/data-directory/data-directory.ts';
-import type { Server } from '../../../src/server/server.ts';
+import type { Log, LogFields } from '../../../src/core/base/log.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { closeOpened } from '../../../src/core/replica/data-directory.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import { openDataDirectory } from '../../../src/service/server/data-directory/data-directory.ts';
+import type { Server } from '../../../src/service/server/server.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
 

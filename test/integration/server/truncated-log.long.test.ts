@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.ts';
-import { openSurvivor } from '../../../src/tools/backup/force-new-cluster.ts';
-import { verifyDirectory } from '../../../src/tools/verify/verify.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import { openSurvivor } from '../../../src/service/tools/backup/force-new-cluster.ts';
+import { verifyDirectory } from '../../../src/service/tools/verify/verify.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 
 const data = fs.mkdtempSync(join(tmpdir(), 'quorate-truncated-log-'));

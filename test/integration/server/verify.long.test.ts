@@ -12,19 +12,19 @@ import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import {
   type Identity,
   loadIdentity,
   saveIdentity,
-} from '../../../src/storage/directory/directory-files.ts';
-import { promised } from '../../../src/storage/disk/disk-errors.ts';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
+} from '../../../src/core/storage/directory/directory-files.ts';
+import { promised } from '../../../src/core/storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import {
   type Finding,
   type VerifiedDirectory,
   verifyDirectory,
-} from '../../../src/tools/verify/verify.ts';
+} from '../../../src/service/tools/verify/verify.ts';
 import { sample } from '../../soak.ts';
 import { makeSmallDirectory } from './small-directory.ts';
 

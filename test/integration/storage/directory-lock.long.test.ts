@@ -23,7 +23,7 @@ import {
   type DirectoryLock,
   type DirectoryLockOptions,
   lockDirectory,
-} from '../../../src/storage/directory/directory-lock.ts';
+} from '../../../src/core/storage/directory/directory-lock.ts';
 import { namespaces, root, testWith } from '../../requirements.ts';
 
 const directories: string[] = [];

@@ -4,7 +4,7 @@
  */
 
 import * as fs from 'node:fs';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 
 const directory = process.argv[2] as string;
 const reported: string[] = [];

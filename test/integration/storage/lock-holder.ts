@@ -2,7 +2,7 @@
  * A process for the test of the directory lock: locks its first argument, reports it, and waits.
  */
 
-import { lockDirectory } from '../../../src/storage/directory/directory-lock.ts';
+import { lockDirectory } from '../../../src/core/storage/directory/directory-lock.ts';
 
 const lost = (reason: string): void => {
   process.stdout.write(`lost ${reason}\n`);

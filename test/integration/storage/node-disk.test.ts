@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { nodeClock as clock } from '../../../src/base/node-clock.ts';
-import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.ts';
-import { promised } from '../../../src/storage/disk/disk-errors.ts';
-import { NodeDisk } from '../../../src/storage/disk/node-disk.ts';
-import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
+import { nodeClock as clock } from '../../../src/core/base/node-clock.ts';
+import type { DiskError, DiskFile } from '../../../src/core/storage/disk/disk.ts';
+import { promised } from '../../../src/core/storage/disk/disk-errors.ts';
+import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
+import { createWal, type OpenedWal, openWal } from '../../../src/core/storage/log/open-wal.ts';
 import { diskContract } from '../../support/storage/disk-contract.ts';
 import { base, commands, EventLog } from '../../support/storage/wal-fixture.ts';
 

@@ -10,11 +10,11 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { pageBytes } from '../../../src/base/encoding/packed-pages.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { StoreDamageError } from '../../../src/base/store.ts';
-import { openStore } from '../../../src/storage/store/lmdb-store.ts';
-import { verifyStore } from '../../../src/storage/store/verifier.ts';
+import { pageBytes } from '../../../src/core/base/encoding/packed-pages.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { StoreDamageError } from '../../../src/core/base/store.ts';
+import { openStore } from '../../../src/core/storage/store/lmdb-store.ts';
+import { verifyStore } from '../../../src/core/storage/store/verifier.ts';
 import { sample } from '../../soak.ts';
 import {
   assertSame,

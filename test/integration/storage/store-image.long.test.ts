@@ -10,26 +10,26 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { pageBytes, unpackPages } from '../../../src/base/encoding/packed-pages.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { StoreDamageError, ViewEndedError } from '../../../src/base/store.ts';
-import type { StoreImage } from '../../../src/base/store-image.ts';
-import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.ts';
-import { directoryAt } from '../../../src/server/data-directory/directory-access.ts';
-import { verifyStoreFile } from '../../../src/server/data-directory/received-store.ts';
-import { countingSink } from '../../../src/state/snapshots/state-codec.ts';
-import { encodeSnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.ts';
-import { attempted, promised } from '../../../src/storage/disk/disk-errors.ts';
-import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
+import { pageBytes, unpackPages } from '../../../src/core/base/encoding/packed-pages.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { StoreDamageError, ViewEndedError } from '../../../src/core/base/store.ts';
+import type { StoreImage } from '../../../src/core/base/store-image.ts';
+import { GuardedStore } from '../../../src/core/replica/checkpoints/guarded-store.ts';
+import { encodeSnapshotHeader } from '../../../src/core/storage/codecs/snapshot-codec.ts';
+import { attempted, promised } from '../../../src/core/storage/disk/disk-errors.ts';
+import { openIncoming } from '../../../src/core/storage/snapshots/incoming-files.ts';
 import {
   type IncomingSnapshot,
   pagesWriteBytesMax,
-} from '../../../src/storage/snapshots/snapshot-store.ts';
-import { checkPages } from '../../../src/storage/store/lmdb-pages.ts';
-import { type LmdbStore, openStore } from '../../../src/storage/store/lmdb-store.ts';
-import { RecordCheck } from '../../../src/storage/store/record-check.ts';
-import { adoptFile } from '../../../src/storage/store/store-files.ts';
-import { verifyStore } from '../../../src/storage/store/verifier.ts';
+} from '../../../src/core/storage/snapshots/snapshot-store.ts';
+import { checkPages } from '../../../src/core/storage/store/lmdb-pages.ts';
+import { type LmdbStore, openStore } from '../../../src/core/storage/store/lmdb-store.ts';
+import { RecordCheck } from '../../../src/core/storage/store/record-check.ts';
+import { adoptFile } from '../../../src/core/storage/store/store-files.ts';
+import { verifyStore } from '../../../src/core/storage/store/verifier.ts';
+import { directoryAt } from '../../../src/service/server/data-directory/directory-access.ts';
+import { verifyStoreFile } from '../../../src/service/server/data-directory/received-store.ts';
+import { countingSink } from '../../../src/service/state/snapshots/state-codec.ts';
 import { sample } from '../../soak.ts';
 import {
   assertSame,

@@ -4,8 +4,8 @@
  */
 
 import { createInterface } from 'node:readline';
-import { StoreDamageError } from '../../../src/base/store.ts';
-import { openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { StoreDamageError } from '../../../src/core/base/store.ts';
+import { openStore } from '../../../src/core/storage/store/lmdb-store.ts';
 import { close, numbered, scanned, text } from '../../support/storage/store-fixture.ts';
 
 const rows = [...numbered('k', 2000, 40), ...numbered('v', 4, 6000)];

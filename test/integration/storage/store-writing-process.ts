@@ -3,7 +3,7 @@
  * N when it is done. With "exit" as its second argument, it exits by itself during a batch.
  */
 
-import { openStore } from '../../../src/storage/store/lmdb-store.ts';
+import { openStore } from '../../../src/core/storage/store/lmdb-store.ts';
 import { numbered, write } from '../../support/storage/store-fixture.ts';
 
 const store = await openStore(process.argv[2] ?? '');

@@ -12,9 +12,9 @@ import { TLSSocket } from 'node:tls';
 import { WriteStream } from 'node:tty';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Reader, ReadTurns } from '../../../src/api/admission/read-turns.ts';
-import { Http2Session } from '../../../src/api/http/http2-session.ts';
-import { sessionValve, streamValve } from '../../../src/api/http/socket-reads.ts';
+import { Reader, ReadTurns } from '../../../src/service/api/admission/read-turns.ts';
+import { Http2Session } from '../../../src/service/api/http/http2-session.ts';
+import { sessionValve, streamValve } from '../../../src/service/api/http/socket-reads.ts';
 import { terminal, testWith } from '../../requirements.ts';
 import { realClock, within } from '../../support/transport/transport-world.ts';
 

@@ -9,10 +9,10 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createClientDialer } from '../../../src/client/connection/client-dialer.ts';
-import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.ts';
-import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.ts';
-import type { Transport } from '../../../src/transport/transport.ts';
+import { createTransport } from '../../../src/core/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../src/core/transport/libp2p/peer-key.ts';
+import type { Transport } from '../../../src/core/transport/transport.ts';
+import { createClientDialer } from '../../../src/service/client/connection/client-dialer.ts';
 import { nextText } from '../../support/transport/batch-server.ts';
 import {
   bytes,
@@ -157,8 +157,8 @@ test('a process ends by itself once its transport is stopped', async () => {
 
 test('mDNS off: its code is not loaded; a client loads no libp2p before a dial', async () => {
   const rows: [string, string][] = [
-    ['transport/libp2p/connections/libp2p-transport.ts', '@libp2p/mdns'],
-    ['client/connection/client-dialer.ts', '/libp2p/'],
+    ['core/transport/libp2p/connections/libp2p-transport.ts', '@libp2p/mdns'],
+    ['service/client/connection/client-dialer.ts', '/libp2p/'],
   ];
   for (const [file, absent] of rows) {
     const source = fileURLToPath(new URL(`../../../src/${file}`, import.meta.url));

@@ -4,8 +4,8 @@
  * the end of its standard input; then it must end by itself.
  */
 
-import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.ts';
-import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.ts';
+import { createTransport } from '../../../src/core/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../src/core/transport/libp2p/peer-key.ts';
 import { CollectedLog, Owner, realClock } from '../../support/transport/transport-world.ts';
 
 const owner = new Owner('child');

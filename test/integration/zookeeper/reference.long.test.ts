@@ -27,7 +27,7 @@
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { createTestServer } from '../../support/server/test-server.ts';
 import { withDirectory } from '../../support/server/with-directory.ts';
 import { digestOf, RandomRequests } from '../../support/zookeeper/random-requests.ts';

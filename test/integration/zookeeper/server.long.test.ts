@@ -11,11 +11,14 @@ import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { adminServerOf, usersOf } from '../../../src/addons/zookeeper/server-part.ts';
-import { portOf } from '../../../src/base/encoding/addresses.ts';
-import { connect } from '../../../src/client/connect.ts';
-import type { ServerOptions } from '../../../src/server/embed.ts';
-import { protocolOf } from '../../../src/transport/port/new-connection.ts';
-import { javaName, validateZooKeeperAccess } from '../../../src/transport/port/zookeeper-access.ts';
+import { portOf } from '../../../src/core/base/encoding/addresses.ts';
+import { protocolOf } from '../../../src/core/transport/port/new-connection.ts';
+import {
+  javaName,
+  validateZooKeeperAccess,
+} from '../../../src/core/transport/port/zookeeper-access.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
 import { findPython, openssl, testWith, tool } from '../../requirements.ts';
 import { freePort } from '../../support/process/free-port.ts';
 import { createTestServer } from '../../support/server/test-server.ts';

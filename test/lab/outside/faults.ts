@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { Lab } from '../lab.ts';
 import type { Clients } from './clients.ts';
 import type { Machine } from './machine.ts';

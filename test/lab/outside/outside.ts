@@ -8,9 +8,9 @@
  */
 
 import { join } from 'node:path';
-import { Rng } from '../../../src/base/rng.ts';
-import { mebibyte } from '../../../src/base/text/units.ts';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { mebibyte } from '../../../src/core/base/text/units.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
 import { go } from '../../compat/go-programs.ts';
 import { faketime, findPython, type Requirement, succeeds, tool } from '../../requirements.ts';
 import { buildOlderVersion, history } from '../../support/process/older-version.ts';

@@ -3,8 +3,8 @@
  * of changes of leader and wall clocks. After the end of all faults, old ones are trimmed soon.
  */
 
-import type { Index } from '../../../src/raft/types.ts';
-import type { ApplyMeta, Command } from '../../../src/state/commands/commands.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { ApplyMeta, Command } from '../../../src/service/state/commands/commands.ts';
 import type { Marks } from '../marks.ts';
 import type { MachineModel } from '../models/machine-model.ts';
 import type { AppendTime } from './append-times.ts';

@@ -2,8 +2,8 @@
  * Records when leaders append entries, in true time, for the checkers of time.
  */
 
-import type { Entry, Index, Term } from '../../../src/raft/types.ts';
-import type { ApplyMeta } from '../../../src/state/commands/commands.ts';
+import type { Entry, Index, Term } from '../../../src/core/raft/types.ts';
+import type { ApplyMeta } from '../../../src/service/state/commands/commands.ts';
 import type { FastestClock } from './fastest-clock.ts';
 
 /** When a leader appended an entry. */

@@ -9,13 +9,13 @@ import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { Membership } from '../../../src/raft/types.ts';
+} from '../../../src/core/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { Membership } from '../../../src/core/raft/types.ts';
 import type {
   BootstrapMember,
   BootstrapRecord,
   SignedBootstrap,
-} from '../../../src/wire/bootstrap-record.ts';
+} from '../../../src/core/wire/bootstrap-record.ts';
 import { simSigner } from '../env/sim-signer.ts';
 import { BootstrapChecker, sha256 } from './bootstrap-checker.ts';
 

@@ -12,10 +12,10 @@ import {
   bootstrapBase,
   clusterIdOf,
   type Hash,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { LogBase, Membership } from '../../../src/raft/types.ts';
-import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
-import type { BootstrapRecord, SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
+} from '../../../src/core/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { LogBase, Membership } from '../../../src/core/raft/types.ts';
+import type { ControlMessage } from '../../../src/core/transport/messages/peer-messages.ts';
+import type { BootstrapRecord, SignedBootstrap } from '../../../src/core/wire/bootstrap-record.ts';
 import { demand } from './violation.ts';
 
 /** SHA-256, hex. */

@@ -4,7 +4,7 @@
  * one.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { KeyOperation, KeyReply } from './key-history.ts';
 import type { Timed } from './linearizability.ts';
 import type { StreamOperation, StreamReply } from './stream-history.ts';

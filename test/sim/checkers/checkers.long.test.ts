@@ -5,9 +5,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Configuration, Entry, LogBase } from '../../../src/raft/types.ts';
-import type { ApplyMeta } from '../../../src/state/commands/commands.ts';
-import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
+import type { Configuration, Entry, LogBase } from '../../../src/core/raft/types.ts';
+import type { RecoveredLog } from '../../../src/core/storage/log/log-store.ts';
+import type { ApplyMeta } from '../../../src/service/state/commands/commands.ts';
 import { Marks } from '../marks.ts';
 import { MachineModel } from '../models/machine-model.ts';
 import { ClientChecker } from './client-checker.ts';

@@ -4,9 +4,9 @@
  * as its own. The world tests for it after every event.
  */
 
-import type { MachineVersions } from '../../../src/machine/versions.ts';
-import type { Effect } from '../../../src/raft/effects.ts';
-import type { Input } from '../../../src/raft/inputs.ts';
+import type { MachineVersions } from '../../../src/core/machine/versions.ts';
+import type { Effect } from '../../../src/core/raft/effects.ts';
+import type { Input } from '../../../src/core/raft/inputs.ts';
 import type {
   Entry,
   Index,
@@ -14,12 +14,12 @@ import type {
   MemberChange,
   MemberId,
   Term,
-} from '../../../src/raft/types.ts';
-import type { Driver } from '../../../src/replica/consensus/driver.ts';
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
-import { decodeMessage } from '../../../src/transport/messages/message-codec.ts';
+} from '../../../src/core/raft/types.ts';
+import type { Driver } from '../../../src/core/replica/consensus/driver.ts';
+import type { RecoveredLog } from '../../../src/core/storage/log/log-store.ts';
+import { decodeMessage } from '../../../src/core/transport/messages/message-codec.ts';
+import type { ApplyMeta, Command, Reply } from '../../../src/service/state/commands/commands.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
 import type { Observation } from '../faults/observation.ts';
 import type { Mark, Marks } from '../marks.ts';
 import { MachineModel } from '../models/machine-model.ts';

@@ -6,12 +6,12 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { ReadResult } from '../../../src/client/types/calls.ts';
-import type { RangeRead, TransactionResult } from '../../../src/client/types/key-shapes.ts';
-import type { KeyResult, KeyValue, StreamState } from '../../../src/model/data.ts';
-import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { ReadResult } from '../../../src/service/client/types/calls.ts';
+import type { RangeRead, TransactionResult } from '../../../src/service/client/types/key-shapes.ts';
+import type { KeyResult, KeyValue, StreamState } from '../../../src/service/model/data.ts';
+import type { StreamRecord } from '../../../src/service/proto/client/client-messages.ts';
+import type { KeyOp, RangeOp, TxnOp } from '../../../src/service/state/commands/key-commands.ts';
 import { type KeyModel, type ModelResult, modelResult } from '../../support/state/key-model.ts';
 import type { Marks } from '../marks.ts';
 import { type KeyState, type MachineModel, textOf } from '../models/machine-model.ts';

@@ -3,7 +3,7 @@
  * disks of dead members count. All members must commit the same entry at each index.
  */
 
-import type { Index, MemberId, Term } from '../../../src/raft/types.ts';
+import type { Index, MemberId, Term } from '../../../src/core/raft/types.ts';
 import type { CommittedPrefixes } from './log-checker.ts';
 import { moreThanHalf } from './majorities.ts';
 import type { TrackedMember } from './tracked-member.ts';

@@ -4,14 +4,14 @@
  * that follow each other have a member in common in every two of their quorums.
  */
 
-import type { Configuration, Entry, Index, MemberId } from '../../../src/raft/types.ts';
+import type { Configuration, Entry, Index, MemberId } from '../../../src/core/raft/types.ts';
 import type { Mark, Marks } from '../marks.ts';
 import { moreThanHalf } from './majorities.ts';
 import type { TrackedMember } from './tracked-member.ts';
 import { demand } from './violation.ts';
 
 /** Reasons for which votes move, in the words of
- * src/cluster/membership/planner/voter-reasons.ts. */
+ * src/core/cluster/membership/planner/voter-reasons.ts. */
 const marksOfReasons: readonly (readonly [RegExp, Mark])[] = [
   [/replaces .*: (?:dead|stopped) for/, 'dead voter replaced'],
   [/replaces .*: it has had a full disk/, 'voter with a full disk replaced'],

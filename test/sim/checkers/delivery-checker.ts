@@ -7,7 +7,7 @@
  * such clock on, only the log shows who holds a record (group-model.ts).
  */
 
-import type { Job } from '../../../src/client/types/group-shapes.ts';
+import type { Job } from '../../../src/service/client/types/group-shapes.ts';
 import type { SimProcess } from '../env/sim-process.ts';
 import type { World } from '../world.ts';
 import { demand } from './violation.ts';

@@ -7,7 +7,7 @@
  */
 
 import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
+import { statusCode } from '../../../src/service/proto/grpc/grpc-status.ts';
 import {
   connectionLost,
   notSent,

@@ -5,7 +5,7 @@
  * key may have only so many operations, and few with unknown outcome.
  */
 
-import type { KeyValue } from '../../../src/model/data.ts';
+import type { KeyValue } from '../../../src/service/model/data.ts';
 import { textOf } from '../models/machine-model.ts';
 import { type KeyCall, type KeyOperation, type KeyReply, validateKeys } from './key-history.ts';
 import type { Verdict } from './linearizability.ts';

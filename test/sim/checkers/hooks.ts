@@ -4,21 +4,21 @@
  * Between runs the wrappers have no effect.
  */
 
-import { MembershipRunner } from '../../../src/cluster/membership/membership-runner.ts';
-import { RaftCore } from '../../../src/raft/core.ts';
-import type { Effect } from '../../../src/raft/effects.ts';
-import type { Input } from '../../../src/raft/inputs.ts';
-import type { MemberChange, MemberId } from '../../../src/raft/types.ts';
-import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.ts';
-import { Driver } from '../../../src/replica/consensus/driver.ts';
-import { SnapshotSender } from '../../../src/replica/snapshots/snapshot-sender.ts';
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.ts';
-import { KeyHistory } from '../../../src/state/keys/key-history.ts';
-import { KeyIndex } from '../../../src/state/keys/key-index.ts';
-import { KeyValues } from '../../../src/state/keys/key-values.ts';
-import { Machine } from '../../../src/state/machine.ts';
-import { MachineRestoring } from '../../../src/state/restoring.ts';
-import type { FrozenState } from '../../../src/state/snapshots/state-rows.ts';
+import { MembershipRunner } from '../../../src/core/cluster/membership/membership-runner.ts';
+import { RaftCore } from '../../../src/core/raft/core.ts';
+import type { Effect } from '../../../src/core/raft/effects.ts';
+import type { Input } from '../../../src/core/raft/inputs.ts';
+import type { MemberChange, MemberId } from '../../../src/core/raft/types.ts';
+import { Checkpointer } from '../../../src/core/replica/checkpoints/checkpointer.ts';
+import { Driver } from '../../../src/core/replica/consensus/driver.ts';
+import { SnapshotSender } from '../../../src/core/replica/snapshots/snapshot-sender.ts';
+import type { ApplyMeta, Command, Reply } from '../../../src/service/state/commands/commands.ts';
+import { KeyHistory } from '../../../src/service/state/keys/key-history.ts';
+import { KeyIndex } from '../../../src/service/state/keys/key-index.ts';
+import { KeyValues } from '../../../src/service/state/keys/key-values.ts';
+import { Machine } from '../../../src/service/state/machine.ts';
+import { MachineRestoring } from '../../../src/service/state/restoring.ts';
+import type { FrozenState } from '../../../src/service/state/snapshots/state-rows.ts';
 import type { Mark } from '../marks.ts';
 import { unplannedReason } from './maintenance-checker.ts';
 

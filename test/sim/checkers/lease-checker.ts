@@ -5,8 +5,8 @@
  * expire. That they end with the same entry on all members is checked by comparing replies.
  */
 
-import type { LeaseId } from '../../../src/model/lease-id.ts';
-import type { Command } from '../../../src/state/commands/commands.ts';
+import type { LeaseId } from '../../../src/service/model/lease-id.ts';
+import type { Command } from '../../../src/service/state/commands/commands.ts';
 import type { Marks } from '../marks.ts';
 import type { LeaseModel } from '../models/lease-model.ts';
 import type { AppendTime } from './append-times.ts';

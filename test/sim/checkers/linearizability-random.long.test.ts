@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { drawKeys, drawStream, spoil, twinOfKeys, twinOfStreams } from './brute-force-checker.ts';
 import { searchKey } from './key-history.ts';
 import { searchStream, validateStreams } from './stream-history.ts';

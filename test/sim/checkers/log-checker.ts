@@ -3,7 +3,7 @@
  * leaders, no truncation of committed entries, leader completeness.
  */
 
-import type { Index, MemberId, Term } from '../../../src/raft/types.ts';
+import type { Index, MemberId, Term } from '../../../src/core/raft/types.ts';
 import type { Marks } from '../marks.ts';
 import type { Persist, TrackedMember } from './tracked-member.ts';
 import { demand } from './violation.ts';

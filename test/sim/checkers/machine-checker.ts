@@ -3,10 +3,10 @@
  * the model, and applies only committed entries. Whole states are compared by hash at intervals.
  */
 
-import type { MachineVersions } from '../../../src/machine/versions.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.ts';
-import type { Machine } from '../../../src/state/machine.ts';
+import type { MachineVersions } from '../../../src/core/machine/versions.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { ApplyMeta, Command, Reply } from '../../../src/service/state/commands/commands.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
 import { stateHash } from '../../support/state/state-hash.ts';
 import type { Marks } from '../marks.ts';
 import { type MachineModel, replyWord } from '../models/machine-model.ts';

@@ -4,7 +4,7 @@
  * those that are drained.
  */
 
-import type { Configuration, MemberId, MemberInfo } from '../../../src/raft/types.ts';
+import type { Configuration, MemberId, MemberInfo } from '../../../src/core/raft/types.ts';
 import type { Marks } from '../marks.ts';
 import type { Place } from '../zones.ts';
 import { moreThanHalf } from './majorities.ts';

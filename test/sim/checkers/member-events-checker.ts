@@ -5,13 +5,13 @@
  * there, each with its present tags.
  */
 
-import type { Clock } from '../../../src/base/clock.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
 import {
   type ClusterMember,
   type MemberEvent,
   ToldMembers,
-} from '../../../src/proto/client/member-events.ts';
-import type { Service } from '../../../src/serving/service.ts';
+} from '../../../src/service/proto/client/member-events.ts';
+import type { Service } from '../../../src/service/serving/service.ts';
 import { demand } from './violation.ts';
 
 /** The reader pauses this long after every third event, milliseconds, so that it falls behind. */

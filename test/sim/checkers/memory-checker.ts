@@ -1,9 +1,10 @@
 /**
  * Checks that the front ends give back the memory of their clients (docs/adr/0030). Worlds send too
- * little to fill the budget, so its limits are in test/unit/api/admission/client-memory.test.ts.
+ * little to fill the budget, so its limits are in
+ * test/unit/service/api/admission/client-memory.test.ts.
  */
 
-import type { Account, ClientMemory } from '../../../src/api/admission/client-memory.ts';
+import type { Account, ClientMemory } from '../../../src/service/api/admission/client-memory.ts';
 import { demand } from './violation.ts';
 
 /** A connection without a call has no memory. */

@@ -4,11 +4,11 @@
  * the lists of members end equal to the truth.
  */
 
-import type { QuorateError } from '../../../src/base/errors.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import type { Client } from '../../../src/client/client.ts';
-import { connectWith } from '../../../src/client/connect.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
+import type { QuorateError } from '../../../src/core/base/errors.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import { connectWith } from '../../../src/service/client/connect.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
 import { simDialer } from '../env/sim-dialer.ts';
 import type { SimProcess } from '../env/sim-process.ts';
 import type { World } from '../world.ts';
@@ -16,7 +16,8 @@ import { demand } from './violation.ts';
 
 export const topics = ['a', 'b', 'c'];
 
-/** The errors of a call that promise that no handler ran, and of a broadcast that it did not leave. */
+/** The errors of a call that promise that no handler ran, and of a broadcast that it did not
+ * leave. */
 const notRun = ['NOT_FOUND', 'UNREACHABLE', 'OVERLOADED', 'STOPPING', 'NOT_MEMBER'];
 
 /** Orders what happens in all programs, also within one instant. */

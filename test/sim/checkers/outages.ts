@@ -5,7 +5,7 @@
  * clock, in milliseconds.
  */
 
-import type { Index, Term } from '../../../src/raft/types.ts';
+import type { Index, Term } from '../../../src/core/raft/types.ts';
 
 /** How much of the beginning of each kind of outage servers may overlook, milliseconds. */
 export interface OutageTolerance {

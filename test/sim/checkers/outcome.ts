@@ -3,7 +3,7 @@
  * of failed writes depend on this table.
  */
 
-import type { ErrorCode, QuorateError } from '../../../src/base/errors.ts';
+import type { ErrorCode, QuorateError } from '../../../src/core/base/errors.ts';
 
 /** Codes after which the outcome of a write is unknown. */
 const doubtful: ReadonlySet<ErrorCode> = new Set(['TIMEOUT', 'SESSION_EXPIRED', 'DISCONNECTED']);

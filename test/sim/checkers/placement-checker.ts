@@ -1,10 +1,10 @@
 /**
  * Judges the voters and the leader of a cluster that has had time to heal. It tries every set of
  * members, and every combination of lost zones, hosts and servers. It shares no code with
- * src/cluster/membership/planner, and it knows the true places.
+ * src/core/cluster/membership/planner, and it knows the true places.
  */
 
-import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import type { MembershipPolicy } from '../../../src/core/cluster/membership/planner/policy.ts';
 import type { Place } from '../zones.ts';
 import { moreThanHalf } from './majorities.ts';
 

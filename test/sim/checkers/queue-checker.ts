@@ -4,8 +4,8 @@
  * and of clocks. Who gets which record is checked by comparing replies with the model.
  */
 
-import type { Index } from '../../../src/raft/types.ts';
-import type { ApplyMeta, Command } from '../../../src/state/commands/commands.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { ApplyMeta, Command } from '../../../src/service/state/commands/commands.ts';
 import type { Marks } from '../marks.ts';
 import { type MachineModel, textOf } from '../models/machine-model.ts';
 import type { AppendTime } from './append-times.ts';

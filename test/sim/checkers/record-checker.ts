@@ -4,10 +4,10 @@
  * what a compaction, the cleaner or a transfer has lost.
  */
 
-import type { Entry } from '../../../src/raft/types.ts';
-import { recordsIn } from '../../../src/state/commands/command-codec.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import type { RetainedEntry } from '../../../src/state/streams/retained-records.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
+import { recordsIn } from '../../../src/service/state/commands/command-codec.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
+import type { RetainedEntry } from '../../../src/service/state/streams/retained-records.ts';
 import type { World } from '../world.ts';
 import { demand } from './violation.ts';
 

@@ -3,7 +3,7 @@
  * term, vote or entry whose write was completed may be missing, and nothing may be changed.
  */
 
-import type { RecoveredLog } from '../../../src/storage/log/log-store.ts';
+import type { RecoveredLog } from '../../../src/core/storage/log/log-store.ts';
 import type { Marks } from '../marks.ts';
 import type { CommittedPrefixes } from './log-checker.ts';
 import { type PrefixLog, prefixHash, type TrackedMember } from './tracked-member.ts';

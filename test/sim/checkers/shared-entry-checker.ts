@@ -6,9 +6,9 @@
  * order.
  */
 
-import { encodeCommand, recordsIn } from '../../../src/state/commands/command-codec.ts';
-import type { Reply, SharedEntry } from '../../../src/state/commands/commands.ts';
-import type { Machine } from '../../../src/state/machine.ts';
+import { encodeCommand, recordsIn } from '../../../src/service/state/commands/command-codec.ts';
+import type { Reply, SharedEntry } from '../../../src/service/state/commands/commands.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
 import type { Marks } from '../marks.ts';
 import { textOf } from '../models/machine-model.ts';
 import { demand } from './violation.ts';

@@ -5,7 +5,7 @@
  * until one of the two has started again.
  */
 
-import type { MemberChange, MemberId } from '../../../src/raft/types.ts';
+import type { MemberChange, MemberId } from '../../../src/core/raft/types.ts';
 import type { Marks } from '../marks.ts';
 import type { Place } from '../zones.ts';
 import type { TrackedMember } from './tracked-member.ts';

@@ -4,7 +4,7 @@
  * comes from the output of the core and the completed writes of the store.
  */
 
-import type { Effect, Role } from '../../../src/raft/effects.ts';
+import type { Effect, Role } from '../../../src/core/raft/effects.ts';
 import type {
   Configuration,
   Entry,
@@ -12,8 +12,8 @@ import type {
   Index,
   MemberId,
   Term,
-} from '../../../src/raft/types.ts';
-import { noMember } from '../../../src/raft/types.ts';
+} from '../../../src/core/raft/types.ts';
+import { noMember } from '../../../src/core/raft/types.ts';
 import { mix } from '../trace.ts';
 
 /** A persist effect of the core. */

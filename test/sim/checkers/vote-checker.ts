@@ -4,9 +4,9 @@
  * network, so the driver that delays them is checked too.
  */
 
-import type { Message } from '../../../src/raft/messages.ts';
-import type { HardState, MemberId } from '../../../src/raft/types.ts';
-import { noMember } from '../../../src/raft/types.ts';
+import type { Message } from '../../../src/core/raft/messages.ts';
+import type { HardState, MemberId } from '../../../src/core/raft/types.ts';
+import { noMember } from '../../../src/core/raft/types.ts';
 import type { TrackedMember } from './tracked-member.ts';
 import { demand } from './violation.ts';
 

@@ -5,8 +5,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { KeyEvent, WatchedRevision } from '../../../src/client/types/key-shapes.ts';
-import type { WatchRequest } from '../../../src/proto/client/client-messages.ts';
+import type { KeyEvent, WatchedRevision } from '../../../src/service/client/types/key-shapes.ts';
+import type { WatchRequest } from '../../../src/service/proto/client/client-messages.ts';
 import { type KeyModel, type ModelChange, modelPair } from '../../support/state/key-model.ts';
 import { textOf } from '../models/machine-model.ts';
 import { demand } from './violation.ts';

@@ -4,8 +4,8 @@
  * time.
  */
 
-import type { Handshake } from '../../../src/transport/messages/handshake.ts';
-import type { Channel } from '../../../src/transport/transport.ts';
+import type { Handshake } from '../../../src/core/transport/messages/handshake.ts';
+import type { Channel } from '../../../src/core/transport/transport.ts';
 import type { SimProcess } from './sim-process.ts';
 
 /** A packet: frames of one channel, or a step of the handshake. */

@@ -6,7 +6,7 @@
  * as with a journal), or any subset (`weak`).
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 
 const sector = 512;
 

@@ -3,8 +3,8 @@
  * `Transport`. Time is virtual, and stands still until the test lets it pass.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
-import type { PeerId, Transport } from '../../../src/transport/transport.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { PeerId, Transport } from '../../../src/core/transport/transport.ts';
 import { Trace } from '../trace.ts';
 import { Network } from './network.ts';
 import { inMacroTask, Scheduler } from './scheduler.ts';

@@ -3,7 +3,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { assert } from '../../../src/base/assert.ts';
+import { assert } from '../../../src/core/base/assert.ts';
 import type {
   RowChanges,
   RowSpan,
@@ -11,7 +11,7 @@ import type {
   StoreError,
   StoreView,
   TakeRow,
-} from '../../../src/base/store.ts';
+} from '../../../src/core/base/store.ts';
 
 type Tree = InstanceType<typeof sortedBTree.default<string, Uint8Array>>;
 

@@ -5,12 +5,12 @@
  * Invariant: a link with several blocks is free only when all of them are removed.
  */
 
-import { QuorateError } from '../../../src/base/errors.ts';
-import type { Rng } from '../../../src/base/rng.ts';
-import { bulkChannels } from '../../../src/transport/libp2p/transport-options.ts';
-import type { Greeting } from '../../../src/transport/messages/greeting.ts';
-import type { Greetings } from '../../../src/transport/network/greeting.ts';
-import type { Channel } from '../../../src/transport/transport.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import { bulkChannels } from '../../../src/core/transport/libp2p/transport-options.ts';
+import type { Greeting } from '../../../src/core/transport/messages/greeting.ts';
+import type { Greetings } from '../../../src/core/transport/network/greeting.ts';
+import type { Channel } from '../../../src/core/transport/transport.ts';
 import type { Trace } from '../trace.ts';
 import { Connection, type ConnectionEnd, type Packet, type Party } from './connection.ts';
 import type { Scheduler } from './scheduler.ts';

@@ -7,15 +7,15 @@
 import type {
   CopyDetector,
   RunConnection,
-} from '../../../src/transport/libp2p/connections/copy-detector.ts';
-import { channels } from '../../../src/transport/libp2p/transport-options.ts';
+} from '../../../src/core/transport/libp2p/connections/copy-detector.ts';
+import { channels } from '../../../src/core/transport/libp2p/transport-options.ts';
 import type {
   Channel,
   Handshake,
   LinkPath,
   PeerId,
   TransportHandlers,
-} from '../../../src/transport/transport.ts';
+} from '../../../src/core/transport/transport.ts';
 import { Violation } from '../checkers/violation.ts';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.ts';
 import type { Network } from './network.ts';

@@ -3,7 +3,7 @@
  * later additions to worlds do not change what was drawn before.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import type { SwarmDraws } from '../swarm.ts';
 
 /** Number of streams per seed. */

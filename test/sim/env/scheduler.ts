@@ -8,7 +8,7 @@
  */
 
 import * as v8 from 'node:v8';
-import type { Timer } from '../../../src/base/clock.ts';
+import type { Timer } from '../../../src/core/base/clock.ts';
 import { EventQueue } from './event-queue.ts';
 
 /** Runs all pending micro-tasks. Works only within a macro-task (`inMacroTask`). */

@@ -3,13 +3,13 @@
  * sent.
  */
 
-import type { PeerAddresses } from '../../../src/base/encoding/address-list.ts';
-import type { Index, Membership } from '../../../src/raft/types.ts';
-import type { ScrubFinding } from '../../../src/storage/log/log-store.ts';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
-import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
-import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
-import type { SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
+import type { PeerAddresses } from '../../../src/core/base/encoding/address-list.ts';
+import type { Index, Membership } from '../../../src/core/raft/types.ts';
+import type { ScrubFinding } from '../../../src/core/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../src/core/storage/log/open-wal.ts';
+import type { Neighbour } from '../../../src/core/transport/messages/greeting.ts';
+import type { ControlMessage } from '../../../src/core/transport/messages/peer-messages.ts';
+import type { SignedBootstrap } from '../../../src/core/wire/bootstrap-record.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { StoreWatcher } from './sim-store.ts';

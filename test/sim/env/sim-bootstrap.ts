@@ -1,7 +1,7 @@
 /**
  * How simulated servers create a cluster: alone, with a record like that of
- * src/server/data-directory/bootstrap.ts but without randomness, or together, with the file in
- * their data directory (src/server/data-directory/data-directory.ts).
+ * src/service/server/data-directory/bootstrap.ts but without randomness, or together, with the file
+ * in their data directory (src/service/server/data-directory/data-directory.ts).
  */
 
 import {
@@ -9,9 +9,9 @@ import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { LogBase } from '../../../src/raft/types.ts';
-import type { BootstrapMember, SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
+} from '../../../src/core/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { LogBase } from '../../../src/core/raft/types.ts';
+import type { BootstrapMember, SignedBootstrap } from '../../../src/core/wire/bootstrap-record.ts';
 import { sha256 } from '../checkers/bootstrap-checker.ts';
 import { simSigner } from './sim-signer.ts';
 
@@ -20,7 +20,8 @@ export const clusterName = 'sim';
 
 /** Parameters of a server in a world with joint creation. */
 export interface BootstrapHabits {
-  /** EXPECT of this server; `peers`: it has none, and may sign with its PEERS; null: it only joins. */
+  /** EXPECT of this server; `peers`: it has none, and may sign with its PEERS; null: it only
+   * joins. */
   readonly expect: number | 'peers' | null;
   readonly randomHex: () => string;
 }

@@ -1,13 +1,13 @@
 /**
  * One end of a client's stream in the simulated network: frames in order, a bounded queue, an end.
- * It follows the port (src/transport/transport.ts). The network transports the frames, and
+ * It follows the port (src/core/transport/transport.ts). The network transports the frames, and
  * those in transit are lost when the connection breaks.
  */
 
-import { Queue } from '../../../src/base/collections/queue.ts';
-import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import type { ClientPath } from '../../../src/transport/port/client-path.ts';
-import type { ClientStream } from '../../../src/transport/transport.ts';
+import { Queue } from '../../../src/core/base/collections/queue.ts';
+import { type Payload, wholeOf } from '../../../src/core/base/encoding/byte-parts.ts';
+import type { ClientPath } from '../../../src/core/transport/port/client-path.ts';
+import type { ClientStream } from '../../../src/core/transport/transport.ts';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.ts';
 import type { Network } from './network.ts';
 

@@ -3,7 +3,7 @@
  * does not retry and has no list of servers. After a cancelled dial it closes the connection.
  */
 
-import type { ClientDialer, ClientStream } from '../../../src/transport/transport.ts';
+import type { ClientDialer, ClientStream } from '../../../src/core/transport/transport.ts';
 import type { Party } from './connection.ts';
 import type { Network } from './network.ts';
 import { SimClientStream } from './sim-client-stream.ts';

@@ -6,8 +6,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
-import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { DiskError, DiskFile } from '../../../src/core/storage/disk/disk.ts';
 import { diskContract } from '../../support/storage/disk-contract.ts';
 import { DiskContents, type NameModel } from './disk-contents.ts';
 import { inMacroTask, Scheduler } from './scheduler.ts';

@@ -3,14 +3,14 @@
  * fail on request. If the process ends during an operation, it is done, partly done or not done.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type {
   Disk,
   DiskError,
   DiskFile,
   Done,
   OpenOptions,
-} from '../../../src/storage/disk/disk.ts';
+} from '../../../src/core/storage/disk/disk.ts';
 import { Content, type DiskContents, type NameModel } from './disk-contents.ts';
 import type { SimProcess } from './sim-process.ts';
 

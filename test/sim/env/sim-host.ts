@@ -4,10 +4,10 @@
  * explain. Any other end is a violation.
  */
 
-import type { Membership } from '../../../src/raft/types.ts';
-import type { ScrubFinding } from '../../../src/storage/log/log-store.ts';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
-import type { SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
+import type { Membership } from '../../../src/core/raft/types.ts';
+import type { ScrubFinding } from '../../../src/core/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../src/core/storage/log/open-wal.ts';
+import type { SignedBootstrap } from '../../../src/core/wire/bootstrap-record.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import { demand, Violation } from '../checkers/violation.ts';

@@ -3,9 +3,17 @@
  * on: streams, a window for each response, resets and GOAWAY. Its frames are lines of JSON.
  */
 
-import type { ClientPath } from '../../../src/api/grpc/methods.ts';
-import type { CallServer, GrpcFront, Http2Connection } from '../../../src/api/http/grpc-front.ts';
-import type { Headers, Http2Stream, StreamListener } from '../../../src/proto/grpc/http2-stream.ts';
+import type { ClientPath } from '../../../src/service/api/grpc/methods.ts';
+import type {
+  CallServer,
+  GrpcFront,
+  Http2Connection,
+} from '../../../src/service/api/http/grpc-front.ts';
+import type {
+  Headers,
+  Http2Stream,
+  StreamListener,
+} from '../../../src/service/proto/grpc/http2-stream.ts';
 import { checkIdle } from '../checkers/memory-checker.ts';
 import type { SimProcess } from './sim-process.ts';
 import type { SimSocket } from './sim-socket.ts';

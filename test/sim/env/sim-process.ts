@@ -4,9 +4,9 @@
  * its end nothing of it runs again.
  */
 
-import type { Clock, Timer } from '../../../src/base/clock.ts';
-import { StoreClosedError, StoreDamageError } from '../../../src/base/store.ts';
-import { turnEndOf } from '../../../src/base/turn-end.ts';
+import type { Clock, Timer } from '../../../src/core/base/clock.ts';
+import { StoreClosedError, StoreDamageError } from '../../../src/core/base/store.ts';
+import { turnEndOf } from '../../../src/core/base/turn-end.ts';
 import type { EventOwner, Scheduler } from './scheduler.ts';
 
 /** The wall clock at the start of every world, milliseconds since 1970. */
@@ -106,7 +106,7 @@ export class SimProcess implements Clock, EventOwner {
     if (this.#turn.length === 0) this.afterTurn(() => {});
   }
 
-  /** As in src/server/process/logger.ts, an unreadable store does not end the process. */
+  /** As in src/service/server/process/logger.ts, an unreadable store does not end the process. */
   run(work: () => void): void {
     try {
       work();

@@ -1,11 +1,11 @@
 /**
- * Secrets in the simulator, as src/server/secret has them. A secret is only the id of its one key.
- * Two servers connect if they have the same key, or are both open.
+ * Secrets in the simulator, as src/service/server/secret has them. A secret is only the id of its
+ * one key. Two servers connect if they have the same key, or are both open.
  */
 
-import type { Step } from '../../../src/cluster/bootstrap/rules/first-start-io.ts';
-import type { Secrets } from '../../../src/cluster/join/join-deps.ts';
-import type { Keys } from '../../../src/transport/messages/greeting.ts';
+import type { Step } from '../../../src/core/cluster/bootstrap/rules/first-start-io.ts';
+import type { Secrets } from '../../../src/core/cluster/join/join-deps.ts';
+import type { Keys } from '../../../src/core/transport/messages/greeting.ts';
 
 /** The home of an account, which outlasts the disk of its server. */
 export class Home {

@@ -1,32 +1,27 @@
 /**
- * A simulated server. It combines what src/server/server.ts and data-directory.ts combine, over the
- * simulated disk, network and clock, and opens and writes files in the same order. Two things
- * differ: keys, and the nonce of a server that creates a cluster alone, are not random; and a
- * signature is looked for only in worlds with joint creation.
+ * A simulated server. It combines what src/service/server/server.ts and data-directory.ts combine,
+ * over the simulated disk, network and clock, and opens and writes files in the same order. Two
+ * things differ: keys, and the nonce of a server that creates a cluster alone, are not random; and
+ * a signature is looked for only in worlds with joint creation.
  */
 
 import { crc32 } from 'node:zlib';
-import type { Front } from '../../../src/api/common/front.ts';
-import type { PeerAddresses } from '../../../src/base/encoding/address-list.ts';
-import type { Log } from '../../../src/base/log.ts';
-import type { Meters } from '../../../src/base/metrics/meters.ts';
-import { Rng } from '../../../src/base/rng.ts';
+import type { PeerAddresses } from '../../../src/core/base/encoding/address-list.ts';
+import type { Log } from '../../../src/core/base/log.ts';
+import type { Meters } from '../../../src/core/base/metrics/meters.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import type {
   BootstrapPlan,
   BootstrapStore,
-} from '../../../src/cluster/bootstrap/bootstrap-runner.ts';
-import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.ts';
-import { type Intent, intentOf } from '../../../src/cluster/bootstrap/rules/intent.ts';
-import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.ts';
-import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.ts';
-import type { ClusterNode } from '../../../src/cluster/wiring/cluster-node.ts';
-import type { MachineVersions } from '../../../src/machine/versions.ts';
-import type { LogBase, Membership } from '../../../src/raft/types.ts';
-import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { Service } from '../../../src/serving/service.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import { countingSink } from '../../../src/state/snapshots/state-codec.ts';
+} from '../../../src/core/cluster/bootstrap/bootstrap-runner.ts';
+import { givesUpAtStart } from '../../../src/core/cluster/bootstrap/rules/giving-up.ts';
+import { type Intent, intentOf } from '../../../src/core/cluster/bootstrap/rules/intent.ts';
+import { checkUnused, mayBeUnused } from '../../../src/core/cluster/bootstrap/unused-log.ts';
+import { handOverMillisMax } from '../../../src/core/cluster/membership/orderly-stop.ts';
+import type { ClusterNode } from '../../../src/core/cluster/wiring/cluster-node.ts';
+import type { MachineVersions } from '../../../src/core/machine/versions.ts';
+import type { LogBase, Membership } from '../../../src/core/raft/types.ts';
+import type { DataDirectory, OpenedLog } from '../../../src/core/replica/data-directory.ts';
 import {
   type Identity,
   loadAddressBook,
@@ -35,18 +30,23 @@ import {
   saveAddressBook,
   saveBootstrap,
   saveIdentity,
-} from '../../../src/storage/directory/directory-files.ts';
-import { type NotesFile, openNotes } from '../../../src/storage/directory/member-notes.ts';
-import type { Checksum, DiskError, Done } from '../../../src/storage/disk/disk.ts';
-import type { ScrubFinding } from '../../../src/storage/log/log-store.ts';
-import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
-import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.ts';
-import { openIncoming } from '../../../src/storage/snapshots/incoming-files.ts';
-import { installSnapshot } from '../../../src/storage/snapshots/installing.ts';
-import { decodeControl } from '../../../src/transport/messages/control-codec.ts';
-import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
-import type { Channel } from '../../../src/transport/transport.ts';
-import type { SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
+} from '../../../src/core/storage/directory/directory-files.ts';
+import { type NotesFile, openNotes } from '../../../src/core/storage/directory/member-notes.ts';
+import type { Checksum, DiskError, Done } from '../../../src/core/storage/disk/disk.ts';
+import type { ScrubFinding } from '../../../src/core/storage/log/log-store.ts';
+import { createWal, type OpenedWal, openWal } from '../../../src/core/storage/log/open-wal.ts';
+import type { WalDeps, WalOptions } from '../../../src/core/storage/log/wal-options.ts';
+import { openIncoming } from '../../../src/core/storage/snapshots/incoming-files.ts';
+import { installSnapshot } from '../../../src/core/storage/snapshots/installing.ts';
+import { decodeControl } from '../../../src/core/transport/messages/control-codec.ts';
+import type { Neighbour } from '../../../src/core/transport/messages/greeting.ts';
+import type { Channel } from '../../../src/core/transport/transport.ts';
+import type { SignedBootstrap } from '../../../src/core/wire/bootstrap-record.ts';
+import type { Front } from '../../../src/service/api/common/front.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
+import { Service } from '../../../src/service/serving/service.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
+import { countingSink } from '../../../src/service/state/snapshots/state-codec.ts';
 import { ApiFront } from '../../support/api/api-front.ts';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.ts';
 import { MemberEventsChecker } from '../checkers/member-events-checker.ts';

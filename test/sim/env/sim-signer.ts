@@ -3,7 +3,7 @@
  * other bytes or another author. Anyone could forge it, but the simulation never does.
  */
 
-import type { Signer } from '../../../src/base/signer.ts';
+import type { Signer } from '../../../src/core/base/signer.ts';
 
 /** The signer of one server. */
 export function simSigner(self: string): Signer {

@@ -1,20 +1,20 @@
 /**
- * The snapshots of a simulated server: the same as src/server/data-directory/snapshots.ts, on the
- * simulated disk.
+ * The snapshots of a simulated server: the same as src/service/server/data-directory/snapshots.ts,
+ * on the simulated disk.
  */
 
 import { crc32 } from 'node:zlib';
-import type { Clock } from '../../../src/base/clock.ts';
-import type { Log } from '../../../src/base/log.ts';
-import { addState, type OpenedLog } from '../../../src/replica/data-directory.ts';
-import { storeScrub } from '../../../src/server/data-directory/store-scrub.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import { machineFactory } from '../../../src/state/restoring.ts';
-import type { DiskError } from '../../../src/storage/disk/disk.ts';
-import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.ts';
-import type { OpenedWal } from '../../../src/storage/log/open-wal.ts';
-import { Scrubber } from '../../../src/storage/log/scrubber.ts';
-import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import type { Log } from '../../../src/core/base/log.ts';
+import { addState, type OpenedLog } from '../../../src/core/replica/data-directory.ts';
+import type { DiskError } from '../../../src/core/storage/disk/disk.ts';
+import type { Scrub, ScrubFinding } from '../../../src/core/storage/log/log-store.ts';
+import type { OpenedWal } from '../../../src/core/storage/log/open-wal.ts';
+import { Scrubber } from '../../../src/core/storage/log/scrubber.ts';
+import { SnapshotFiles } from '../../../src/core/storage/snapshots/snapshot-files.ts';
+import { storeScrub } from '../../../src/service/server/data-directory/store-scrub.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
+import { machineFactory } from '../../../src/service/state/restoring.ts';
 import type { SimDisk } from './sim-disk.ts';
 import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.ts';
 

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { Trace } from '../trace.ts';
 import { Network } from './network.ts';
 import { Scheduler } from './scheduler.ts';

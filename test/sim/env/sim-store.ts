@@ -7,8 +7,8 @@
  * or skipped. Whoever meets it gets an error: a read, a batch, or the scrub.
  */
 
-import { assert } from '../../../src/base/assert.ts';
-import type { Rng } from '../../../src/base/rng.ts';
+import { assert } from '../../../src/core/base/assert.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import {
   type RowChanges,
   type RowReader,
@@ -19,11 +19,11 @@ import {
   type StoreRoom,
   type StoreView,
   type TakeRow,
-} from '../../../src/base/store.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import { checkpointHeader } from '../../../src/replica/checkpoints/checkpoint.ts';
-import type { StoreDirectory } from '../../../src/replica/checkpoints/open-state.ts';
-import type { VerifyOptions } from '../../../src/storage/store/verifier.ts';
+} from '../../../src/core/base/store.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import { checkpointHeader } from '../../../src/core/replica/checkpoints/checkpoint.ts';
+import type { StoreDirectory } from '../../../src/core/replica/checkpoints/open-state.ts';
+import type { VerifyOptions } from '../../../src/core/storage/store/verifier.ts';
 import type { Mark } from '../marks.ts';
 import { Content, type DiskContents } from './disk-contents.ts';
 import { MemoryStore } from './memory-store.ts';

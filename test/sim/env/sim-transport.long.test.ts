@@ -4,7 +4,7 @@
  */
 
 import { suite } from 'uvu';
-import type { Transport } from '../../../src/transport/transport.ts';
+import type { Transport } from '../../../src/core/transport/transport.ts';
 import type { ContractWorld } from '../../support/transport/contract-world.ts';
 import { transportContract } from '../../support/transport/transport-contract.ts';
 import { FaultlessNetwork } from './faultless-network.ts';

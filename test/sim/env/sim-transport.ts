@@ -1,19 +1,20 @@
 /**
  * The `Transport` of one process over the simulated network: handshakes, links of one or several
- * connections, dialling with back-off, bounded queues. It guarantees only what src/transport/libp2p
- * does: frames are lost when a connection breaks, and two connections of a pair can overlap.
+ * connections, dialling with back-off, bounded queues. It guarantees only what
+ * src/core/transport/libp2p does: frames are lost when a connection breaks, and two connections of
+ * a pair can overlap.
  */
 
-import type { Timer } from '../../../src/base/clock.ts';
-import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import { QuorateError } from '../../../src/base/errors.ts';
-import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.ts';
-import { StallCounter } from '../../../src/transport/libp2p/connections/stall-counter.ts';
+import type { Timer } from '../../../src/core/base/clock.ts';
+import { type Payload, wholeOf } from '../../../src/core/base/encoding/byte-parts.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import { CopyDetector } from '../../../src/core/transport/libp2p/connections/copy-detector.ts';
+import { StallCounter } from '../../../src/core/transport/libp2p/connections/stall-counter.ts';
 import {
   canConnect,
   type Greeting,
   type Neighbour,
-} from '../../../src/transport/messages/greeting.ts';
+} from '../../../src/core/transport/messages/greeting.ts';
 import {
   type Channel,
   type GossipSent,
@@ -23,7 +24,7 @@ import {
   type PeerId,
   type Transport,
   type TransportHandlers,
-} from '../../../src/transport/transport.ts';
+} from '../../../src/core/transport/transport.ts';
 import { GossipCount } from '../../support/transport/gossip-count.ts';
 import type { ConnectionEnd, Party } from './connection.ts';
 import type { Announcer, Greeter, Listener, Network, Protocol, Purpose } from './network.ts';
@@ -35,7 +36,7 @@ const redialMillisMin = 100;
 const redialMillisMax = 5000;
 const retireMillis = 2000;
 
-/** Times of the mDNS queries after the start, milliseconds (src/transport/libp2p/mdns.ts). */
+/** Times of the mDNS queries after the start, milliseconds (src/core/transport/libp2p/mdns.ts). */
 const mdnsMillis: readonly number[] = [0, 250, 500, 750, 1000, 3000];
 const mdnsIntervalMillis = 10_000;
 const changeMillis = 100;

@@ -3,14 +3,14 @@
  * form. Each has a machine of its own with one disk.
  */
 
-import { silentLog } from '../../../src/base/log.ts';
-import { Meters } from '../../../src/base/metrics/meters.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { machineVersions } from '../../../src/state/versions.ts';
-import type { Neighbour } from '../../../src/transport/messages/greeting.ts';
-import type { BootstrapRecord } from '../../../src/wire/bootstrap-record.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { Meters } from '../../../src/core/base/metrics/meters.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Neighbour } from '../../../src/core/transport/messages/greeting.ts';
+import type { BootstrapRecord } from '../../../src/core/wire/bootstrap-record.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
+import { machineVersions } from '../../../src/service/state/versions.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import { demand } from '../checkers/violation.ts';
 import { calmSwarm } from '../scenarios/many-servers.ts';

@@ -3,8 +3,8 @@
  * space runs out or returns.
  */
 
-import type { Index } from '../../../src/raft/types.ts';
-import type { LogStore } from '../../../src/storage/log/log-store.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { LogStore } from '../../../src/core/storage/log/log-store.ts';
 
 /** Receives the events of a log. */
 export interface LogWatcher {

@@ -7,12 +7,12 @@
  * It has its own random stream. A world that one server creates is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import {
   bootstrapBase,
   bootstrapMemberId,
-} from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
-import type { BootstrapRecord } from '../../../src/wire/bootstrap-record.ts';
+} from '../../../src/core/cluster/bootstrap/rules/bootstrap-record.ts';
+import type { BootstrapRecord } from '../../../src/core/wire/bootstrap-record.ts';
 import type { ServerRun } from '../checkers/bootstrap-checker.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { BlindClass } from '../swarm.ts';

@@ -6,7 +6,7 @@
  * Source: Raft thesis 4.1, 4.3; the bug of 2015.
  */
 
-import type { Configuration } from '../../../src/raft/types.ts';
+import type { Configuration } from '../../../src/core/raft/types.ts';
 import { moreThanHalf } from '../checkers/majorities.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { SimHost } from '../env/sim-host.ts';

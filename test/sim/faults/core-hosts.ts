@@ -3,8 +3,8 @@
  * these are connected, the cluster must continue.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { Configuration, MemberId } from '../../../src/raft/types.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { Configuration, MemberId } from '../../../src/core/raft/types.ts';
 import { moreThanHalf } from '../checkers/majorities.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { SimHost } from '../env/sim-host.ts';

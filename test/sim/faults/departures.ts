@@ -7,7 +7,7 @@
  * It has its own random stream. A world without these kinds is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { World } from '../world.ts';

@@ -4,8 +4,8 @@
  * except for what a crash lost.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { Configuration, Entry } from '../../../src/raft/types.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { Configuration, Entry } from '../../../src/core/raft/types.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { Mark } from '../marks.ts';

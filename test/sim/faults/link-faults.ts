@@ -6,7 +6,7 @@
  * It has its own random stream. A world without these kinds is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { World } from '../world.ts';
 import { blockWays } from './network-faults.ts';
 

@@ -3,9 +3,9 @@
  * and the server is killed and restarted at once. It must distinguish the damage from a torn tail.
  */
 
-import { manifestName } from '../../../src/storage/segments/manifest.ts';
-import { temporarySuffix } from '../../../src/storage/segments/segment-files.ts';
-import { segmentIdOf } from '../../../src/storage/segments/segment-header.ts';
+import { manifestName } from '../../../src/core/storage/segments/manifest.ts';
+import { temporarySuffix } from '../../../src/core/storage/segments/segment-files.ts';
+import { segmentIdOf } from '../../../src/core/storage/segments/segment-header.ts';
 import type { DiskContents } from '../env/disk-contents.ts';
 import type { FaultControls, Part } from './fault-controls.ts';
 

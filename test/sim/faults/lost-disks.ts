@@ -8,8 +8,8 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import { probeTopology } from '../../../src/replica/links/probe-topology.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import { probeTopology } from '../../../src/core/replica/links/probe-topology.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import { etcdClass, type FaultClass, fleetClass, jobsClass, zooKeeperClass } from '../swarm.ts';
 import type { World } from '../world.ts';

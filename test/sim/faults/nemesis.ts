@@ -4,8 +4,8 @@
  * configuration that is still in use, because beyond that nothing is guaranteed.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { MemberId } from '../../../src/raft/types.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { MemberId } from '../../../src/core/raft/types.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import { dayMillis } from '../env/sim-process.ts';

@@ -4,7 +4,7 @@
  * all pairs of hosts.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { Network } from '../env/network.ts';
 import type { BlindClass } from '../swarm.ts';
 

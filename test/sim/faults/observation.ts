@@ -3,7 +3,7 @@
  * executed, and before an answer is sent.
  */
 
-import type { Entry } from '../../../src/raft/types.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { SimClient } from '../workloads/workload.ts';
 

@@ -6,7 +6,7 @@
  * They start when every client has a cluster, because a client joins the first one that it reaches.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import { ForeignCluster } from '../env/foreign-cluster.ts';
 import { addressOf } from '../env/sim-host.ts';
 import { unknownPeersClass } from '../swarm.ts';

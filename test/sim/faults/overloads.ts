@@ -6,7 +6,7 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import { overloadClass } from '../swarm.ts';
 import type { World } from '../world.ts';
 import { pick } from '../zones.ts';

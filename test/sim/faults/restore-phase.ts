@@ -9,14 +9,14 @@
  * Revisions, log indexes and lease ids rise over any sequence of further restores.
  */
 
-import type { QuorateError } from '../../../src/base/errors.ts';
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
-import type { Entry } from '../../../src/raft/types.ts';
-import { named, toRead } from '../../../src/state/commands/auth-commands.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Machine } from '../../../src/state/machine.ts';
+import type { QuorateError } from '../../../src/core/base/errors.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
+import { named, toRead } from '../../../src/service/state/commands/auth-commands.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
 import { MemoryBackup } from '../../support/client/memory-backup.ts';
 import { demand } from '../checkers/violation.ts';
 import { ForeignCluster } from '../env/foreign-cluster.ts';

@@ -6,10 +6,10 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import { temporarySuffix } from '../../../src/storage/segments/segment-files.ts';
-import { snapshotName } from '../../../src/storage/snapshots/snapshot-files.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import { temporarySuffix } from '../../../src/core/storage/segments/segment-files.ts';
+import { snapshotName } from '../../../src/core/storage/snapshots/snapshot-files.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
 import { snapshotDirectory } from '../env/sim-snapshots.ts';
 import { statesClass } from '../swarm.ts';
 import type { World } from '../world.ts';

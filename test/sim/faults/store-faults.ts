@@ -7,7 +7,7 @@
  * It has its own random stream. A world without this kind is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import { StoreFile, storePath } from '../env/sim-store.ts';
 import { storeRotClass } from '../swarm.ts';

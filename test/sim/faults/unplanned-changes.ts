@@ -3,8 +3,8 @@
  * that the planner would never request, or not in this way.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { MemberChange } from '../../../src/raft/types.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { MemberChange } from '../../../src/core/raft/types.ts';
 import { unplannedReason } from '../checkers/maintenance-checker.ts';
 import type { TrackedMember } from '../checkers/tracked-member.ts';
 import type { World } from '../world.ts';

@@ -7,12 +7,12 @@
  * It has its own random stream. A world without upgrades is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { MachineVersions } from '../../../src/machine/versions.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Command } from '../../../src/state/commands/commands.ts';
-import { machineVersions } from '../../../src/state/versions.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { MachineVersions } from '../../../src/core/machine/versions.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
+import { decodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Command } from '../../../src/service/state/commands/commands.ts';
+import { machineVersions } from '../../../src/service/state/versions.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import { upgradesClass } from '../swarm.ts';
 import type { World } from '../world.ts';

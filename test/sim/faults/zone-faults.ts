@@ -6,7 +6,7 @@
  * It has its own random stream. A world without zones is unaffected.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { World } from '../world.ts';
 import { type Illness, pick } from '../zones.ts';

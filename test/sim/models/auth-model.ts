@@ -5,8 +5,8 @@
  * answer can be checked.
  */
 
-import type { Index } from '../../../src/raft/types.ts';
-import type { AuthChange, AuthError } from '../../../src/state/commands/auth-commands.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { AuthChange, AuthError } from '../../../src/service/state/commands/auth-commands.ts';
 import { guest } from '../env/sim-client-stream.ts';
 
 /** What the guest has a permission for. */

@@ -4,10 +4,10 @@
  * last delivery exists, so the end of a lease needs no step of its own.
  */
 
-import type { GroupName } from '../../../src/model/data.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { Consume } from '../../../src/state/commands/group-commands.ts';
-import type { AcknowledgeOp } from '../../../src/state/commands/key-commands.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { GroupName } from '../../../src/service/model/data.ts';
+import type { Consume } from '../../../src/service/state/commands/group-commands.ts';
+import type { AcknowledgeOp } from '../../../src/service/state/commands/key-commands.ts';
 import { DeadlineModel } from './deadline-model.ts';
 import type { StreamModel } from './stream-model.ts';
 

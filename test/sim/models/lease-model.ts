@@ -3,11 +3,11 @@
  * committed commands, like the model of the machine that it belongs to.
  */
 
-import type { LeaseId } from '../../../src/model/lease-id.ts';
-import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/model/limits.ts';
-import type { Index, Term } from '../../../src/raft/types.ts';
-import type { CommandOf } from '../../../src/state/commands/commands.ts';
-import type { LeaseCommand } from '../../../src/state/commands/lease-commands.ts';
+import type { Index, Term } from '../../../src/core/raft/types.ts';
+import type { LeaseId } from '../../../src/service/model/lease-id.ts';
+import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/service/model/limits.ts';
+import type { CommandOf } from '../../../src/service/state/commands/commands.ts';
+import type { LeaseCommand } from '../../../src/service/state/commands/lease-commands.ts';
 
 /** Maximum number of leases that one entry ends, and of deleted keys after which it ends no more
  * (state/leases/leases). */

@@ -4,11 +4,11 @@
  * revision. So any read can be checked by the times of its request and answer.
  */
 
-import { firstVersion } from '../../../src/machine/versions.ts';
-import type { LeaseId } from '../../../src/model/lease-id.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { ChangeAuth } from '../../../src/state/commands/auth-commands.ts';
-import type { SetPolicy } from '../../../src/state/commands/cluster-commands.ts';
+import { firstVersion } from '../../../src/core/machine/versions.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { LeaseId } from '../../../src/service/model/lease-id.ts';
+import type { ChangeAuth } from '../../../src/service/state/commands/auth-commands.ts';
+import type { SetPolicy } from '../../../src/service/state/commands/cluster-commands.ts';
 import type {
   Append,
   ApplyMeta,
@@ -18,16 +18,16 @@ import type {
   DeleteStream,
   Reply,
   WriteOnce,
-} from '../../../src/state/commands/commands.ts';
-import type { GroupCommand } from '../../../src/state/commands/group-commands.ts';
+} from '../../../src/service/state/commands/commands.ts';
+import type { GroupCommand } from '../../../src/service/state/commands/group-commands.ts';
 import type {
   AppendConditions,
   AppendOp,
   Claim,
   KeyCommand,
   WriteOp,
-} from '../../../src/state/commands/key-commands.ts';
-import type { LeaseCommand } from '../../../src/state/commands/lease-commands.ts';
+} from '../../../src/service/state/commands/key-commands.ts';
+import type { LeaseCommand } from '../../../src/service/state/commands/lease-commands.ts';
 import { KeyModel, type ModelChange } from '../../support/state/key-model.ts';
 import { guest } from '../env/sim-client-stream.ts';
 import { AuthModel } from './auth-model.ts';

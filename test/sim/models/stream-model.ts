@@ -3,10 +3,13 @@
  * evaluated each time. The model of the machine (machine-model.ts) has one for each stream.
  */
 
-import type { Retention, StreamState } from '../../../src/model/data.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { StreamChange } from '../../../src/state/commands/commands.ts';
-import type { AppendConditions, AppendOp } from '../../../src/state/commands/key-commands.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { Retention, StreamState } from '../../../src/service/model/data.ts';
+import type { StreamChange } from '../../../src/service/state/commands/commands.ts';
+import type {
+  AppendConditions,
+  AppendOp,
+} from '../../../src/service/state/commands/key-commands.ts';
 
 /** A record, trimmed or not. */
 export interface ModelRecord {

@@ -5,9 +5,14 @@
  * is not nested: the worlds contain no others.
  */
 
-import type { KeyResult } from '../../../src/model/data.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/state/commands/key-commands.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { KeyResult } from '../../../src/service/model/data.ts';
+import type {
+  AddOp,
+  AppendOp,
+  KeyOp,
+  PutOp,
+} from '../../../src/service/state/commands/key-commands.ts';
 import {
   type KeyModel,
   type ModelPair,

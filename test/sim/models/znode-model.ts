@@ -4,13 +4,13 @@
  * checked by its zxid.
  */
 
-import type { LeaseId } from '../../../src/model/lease-id.ts';
-import type { Index } from '../../../src/raft/types.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { LeaseId } from '../../../src/service/model/lease-id.ts';
 import type {
   ConnectSession,
   ZnodeOp,
   ZnodeWrite,
-} from '../../../src/state/zookeeper/znode-commands.ts';
+} from '../../../src/service/state/zookeeper/znode-commands.ts';
 import { demand } from '../checkers/violation.ts';
 import { guest } from '../env/sim-client-stream.ts';
 import type { AuthModel } from './auth-model.ts';

@@ -3,7 +3,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.ts';
 
 /** Starts servers without PEERS that cannot reach one another, so each creates a cluster. */

@@ -3,12 +3,12 @@
  * waits for conditions. It has no clients and no random faults. The checkers run as in any world.
  */
 
-import type { MemberStatus } from '../../../src/proto/client/client-messages.ts';
-import type { Outcome, ReplicaApi } from '../../../src/serving/api.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Command } from '../../../src/state/commands/commands.ts';
-import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
-import type { OperatorRequest } from '../../../src/wire/operator-methods.ts';
+import type { ServerRole } from '../../../src/core/transport/messages/member-record.ts';
+import type { OperatorRequest } from '../../../src/core/wire/operator-methods.ts';
+import type { MemberStatus } from '../../../src/service/proto/client/client-messages.ts';
+import type { Outcome, ReplicaApi } from '../../../src/service/serving/api.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Command } from '../../../src/service/state/commands/commands.ts';
 import { range } from '../../support/state/key-ops.ts';
 import { watch } from '../checkers/hooks.ts';
 import { demand } from '../checkers/violation.ts';

@@ -6,7 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { sample } from '../../soak.ts';
 import { text } from '../../support/state/fixtures.ts';
 import { watch } from '../checkers/hooks.ts';

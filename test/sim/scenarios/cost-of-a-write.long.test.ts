@@ -6,10 +6,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import { simDialer } from '../env/sim-dialer.ts';
 import { type CalmCluster, withCluster } from './calm-cluster.ts';

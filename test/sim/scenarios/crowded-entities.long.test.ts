@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entities } from '../../../src/addons/entities/entity-shapes.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import type { Talker } from '../checkers/message-checker.ts';
 import { runStages, type Stage } from './programs-stage.ts';
 

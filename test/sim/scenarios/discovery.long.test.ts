@@ -8,7 +8,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import { sample } from '../../soak.ts';
 import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.ts';
 import { simulate } from './simulate.ts';

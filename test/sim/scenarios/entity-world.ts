@@ -4,8 +4,8 @@
  * test/support/client/bank-ledger.ts has the promises.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
-import { asText } from '../../../src/client/values.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { asText } from '../../../src/service/client/values.ts';
 import { audit, dueTimes } from '../../support/client/bank-audit.ts';
 import { Ledger } from '../../support/client/bank-ledger.ts';
 import { demand } from '../checkers/violation.ts';

@@ -7,9 +7,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { utf8Bytes } from '../../../src/base/text/utf8.ts';
-import type { Outcome } from '../../../src/serving/api.ts';
-import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import { utf8Bytes } from '../../../src/core/base/text/utf8.ts';
+import type { Outcome } from '../../../src/service/serving/api.ts';
+import type { Command, Reply } from '../../../src/service/state/commands/commands.ts';
 import { sample } from '../../soak.ts';
 import { watch } from '../checkers/hooks.ts';
 import { inMacroTask } from '../env/scheduler.ts';

@@ -11,7 +11,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Machine } from '../../../src/state/machine.ts';
+import { Machine } from '../../../src/service/state/machine.ts';
 import { sample } from '../../soak.ts';
 import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.ts';
 import { apart, clusterCount, restart, write } from './apart.ts';

@@ -9,7 +9,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isFit } from '../../../src/wire/status/fit-members.ts';
+import { isFit } from '../../../src/core/wire/status/fit-members.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';

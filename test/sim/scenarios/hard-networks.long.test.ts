@@ -5,7 +5,7 @@
  */
 
 import { test } from 'uvu';
-import { messageBytesMax } from '../../../src/model/limits.ts';
+import { messageBytesMax } from '../../../src/service/model/limits.ts';
 import { topics } from '../checkers/message-checker.ts';
 import { runStages, type Stage } from './programs-stage.ts';
 

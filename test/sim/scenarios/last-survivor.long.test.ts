@@ -7,7 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decodeTransfer } from '../../../src/transport/messages/transfer-codec.ts';
+import { decodeTransfer } from '../../../src/core/transport/messages/transfer-codec.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';

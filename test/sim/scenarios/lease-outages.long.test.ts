@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { utf8Bytes } from '../../../src/base/text/utf8.ts';
-import type { Command } from '../../../src/state/commands/commands.ts';
+import { utf8Bytes } from '../../../src/core/base/text/utf8.ts';
+import type { Command } from '../../../src/service/state/commands/commands.ts';
 import { sample } from '../../soak.ts';
 import { HeaderChecker } from '../checkers/etcd-checker.ts';
 import { watch } from '../checkers/hooks.ts';

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
-import type { OperatorRequest } from '../../../src/wire/operator-methods.ts';
+import { defaultPolicy } from '../../../src/core/cluster/membership/planner/policy.ts';
+import type { OperatorRequest } from '../../../src/core/wire/operator-methods.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import { withCluster } from './calm-cluster.ts';

@@ -10,7 +10,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import type { ServerRole } from '../../../src/core/transport/messages/member-record.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import { type Measured, measureServers, type Traffic } from './many-servers.ts';

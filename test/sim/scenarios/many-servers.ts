@@ -6,11 +6,11 @@
  * There are no other disturbances. The checkers run as in any world.
  */
 
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
-import { raftOptionsDefault } from '../../../src/raft/options.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import { checkpointDefaults } from '../../../src/replica/checkpoints/checkpointer.ts';
-import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import { defaultPolicy } from '../../../src/core/cluster/membership/planner/policy.ts';
+import { raftOptionsDefault } from '../../../src/core/raft/options.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import { checkpointDefaults } from '../../../src/core/replica/checkpoints/checkpointer.ts';
+import type { ServerRole } from '../../../src/core/transport/messages/member-record.ts';
 import { demand } from '../checkers/violation.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { Swarm } from '../swarm.ts';

@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { barrierIdEnd as firstId } from '../../../src/serving/messages/exchange.ts';
-import type { AttachedProgram, ProgramEvent } from '../../../src/serving/programs.ts';
+import { barrierIdEnd as firstId } from '../../../src/service/serving/messages/exchange.ts';
+import type { AttachedProgram, ProgramEvent } from '../../../src/service/serving/programs.ts';
 import { sample } from '../../soak.ts';
 import { wrongMemberEvents } from '../checkers/member-events-checker.ts';
 import { inMacroTask } from '../env/scheduler.ts';

@@ -6,9 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { type AuthChange, root } from '../../../src/state/commands/auth-commands.ts';
-import { machineVersions } from '../../../src/state/versions.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
+import { type AuthChange, root } from '../../../src/service/state/commands/auth-commands.ts';
+import { machineVersions } from '../../../src/service/state/versions.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';

@@ -12,12 +12,12 @@
  * The usual checkers demand that every leader has all committed writes.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
-import type { Configuration } from '../../../src/raft/types.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { OperatorRequest } from '../../../src/wire/operator-methods.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { defaultPolicy } from '../../../src/core/cluster/membership/planner/policy.ts';
+import type { Configuration } from '../../../src/core/raft/types.ts';
+import type { OperatorRequest } from '../../../src/core/wire/operator-methods.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import { moreThanHalf } from '../checkers/majorities.ts';
 import { demand } from '../checkers/violation.ts';
 import type { SimHost } from '../env/sim-host.ts';

@@ -6,11 +6,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
-import type { ClientDialer } from '../../../src/transport/transport.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { ClientDialer } from '../../../src/core/transport/transport.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { type ConnectOptions, resolveOptions } from '../../../src/service/client/options.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import { simDialer } from '../env/sim-dialer.ts';
 import type { SimProcess } from '../env/sim-process.ts';

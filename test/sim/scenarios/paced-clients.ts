@@ -4,13 +4,13 @@
  * of these two delays, and its length is the unit.
  */
 
-import { ServerSession } from '../../../src/api/common/server-session.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { ServerSession } from '../../../src/service/api/common/server-session.ts';
+import { createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
+import { decodeCommand, encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import { range } from '../../support/state/key-ops.ts';
 import { simDialer } from '../env/sim-dialer.ts';
 import type { SimHost } from '../env/sim-host.ts';

@@ -12,7 +12,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { clusterIdOf } from '../../../src/cluster/bootstrap/rules/bootstrap-record.ts';
+import { clusterIdOf } from '../../../src/core/cluster/bootstrap/rules/bootstrap-record.ts';
 import { sample } from '../../soak.ts';
 import { sha256 } from '../checkers/bootstrap-checker.ts';
 import { demand } from '../checkers/violation.ts';

@@ -4,7 +4,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { sample } from '../../soak.ts';
 import { Talker, topics, wrongList } from '../checkers/message-checker.ts';
 import { inMacroTask } from '../env/scheduler.ts';

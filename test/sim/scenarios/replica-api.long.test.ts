@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { CommandOutcome, KeysRead, Outcome } from '../../../src/serving/api.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { CommandOutcome, KeysRead, Outcome } from '../../../src/service/serving/api.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import { range } from '../../support/state/key-ops.ts';
 import { watch } from '../checkers/hooks.ts';
 import { inMacroTask } from '../env/scheduler.ts';

@@ -6,7 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';

@@ -6,7 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
 import { watch } from '../checkers/hooks.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';

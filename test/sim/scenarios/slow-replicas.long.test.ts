@@ -6,7 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.ts';
+import { defaultPolicy } from '../../../src/core/cluster/membership/planner/policy.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { Swarm } from '../swarm.ts';

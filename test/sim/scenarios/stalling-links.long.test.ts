@@ -8,8 +8,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Verdict } from '../../../src/proto/client/client-messages.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { Verdict } from '../../../src/service/proto/client/client-messages.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';

@@ -3,8 +3,8 @@
  * Each server has a CPU of its own.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { SimProcess } from '../env/sim-process.ts';
 import { type CalmCluster, withCluster } from './calm-cluster.ts';

@@ -7,7 +7,7 @@
 import { mock } from 'node:test';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CommitTimer } from '../../../src/replica/consensus/commit-timer.ts';
+import { CommitTimer } from '../../../src/core/replica/consensus/commit-timer.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { DiskHabits } from '../env/sim-disk.ts';

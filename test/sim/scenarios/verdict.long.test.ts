@@ -8,11 +8,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Command } from '../../../src/state/commands/commands.ts';
-import { decodeTransfer } from '../../../src/transport/messages/transfer-codec.ts';
+import { decodeTransfer } from '../../../src/core/transport/messages/transfer-codec.ts';
+import type { ClusterStatus } from '../../../src/service/proto/client/client-messages.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Command } from '../../../src/service/state/commands/commands.ts';
 import { sample } from '../../soak.ts';
 import { inMacroTask } from '../env/scheduler.ts';
 import type { SimHost } from '../env/sim-host.ts';

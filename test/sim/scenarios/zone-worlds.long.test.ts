@@ -8,8 +8,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.ts';
-import type { ServerRole } from '../../../src/transport/messages/member-record.ts';
+import type { MembershipPolicy } from '../../../src/core/cluster/membership/planner/policy.ts';
+import type { ServerRole } from '../../../src/core/transport/messages/member-record.ts';
 import { sample } from '../../soak.ts';
 import type { Mark } from '../marks.ts';
 import { World } from '../world.ts';

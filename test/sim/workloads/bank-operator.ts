@@ -4,7 +4,7 @@
  * sends of a method that nobody sends, which takes the entity's turn in the same way.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { accountIds } from '../../support/client/bank.ts';
 import type { BankProgram, BankWorld } from './bank-program.ts';
 

@@ -4,17 +4,17 @@
  * are tiny, so this reaches tombstones, the sweeper and held revisions (docs/adr/0018).
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import { Caller } from '../../../src/client/calls/caller.ts';
-import type { ClientCore } from '../../../src/client/core.ts';
-import { keyValueOf } from '../../../src/client/support/messages.ts';
-import type { RangeRead } from '../../../src/client/types/key-shapes.ts';
-import { methods } from '../../../src/proto/client/api.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { Writable } from '../../../src/core/wire/protobuf.ts';
 import type { GetRequest } from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import { restOf, wholeRange } from '../../../src/state/commands/built-commands.ts';
-import type { KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
-import { inlineBytesMax } from '../../../src/state/keys/key-version.ts';
-import type { Writable } from '../../../src/wire/protobuf.ts';
+import { Caller } from '../../../src/service/client/calls/caller.ts';
+import type { ClientCore } from '../../../src/service/client/core.ts';
+import { keyValueOf } from '../../../src/service/client/support/messages.ts';
+import type { RangeRead } from '../../../src/service/client/types/key-shapes.ts';
+import { methods } from '../../../src/service/proto/client/api.ts';
+import { restOf, wholeRange } from '../../../src/service/state/commands/built-commands.ts';
+import type { KeyOp, RangeOp, TxnOp } from '../../../src/service/state/commands/key-commands.ts';
+import { inlineBytesMax } from '../../../src/service/state/keys/key-version.ts';
 import { transactionOf } from '../../support/client/transaction-words.ts';
 import { text } from '../../support/state/fixtures.ts';
 import type { KeyWorkParts } from './key-work.ts';

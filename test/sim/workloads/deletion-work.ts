@@ -4,8 +4,8 @@
  * model of the machine checks the replies of writes.
  */
 
-import type { QuorateError } from '../../../src/base/errors.ts';
-import type { Rng } from '../../../src/base/rng.ts';
+import type { QuorateError } from '../../../src/core/base/errors.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import type { StreamWorkParts } from './stream-work.ts';
 
 const stream = 'brief';

@@ -4,10 +4,10 @@
  * Every header and every error is checked (etcd-checker.ts).
  */
 
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Writable } from '../../../src/core/wire/protobuf.ts';
 import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
-import type { Writable } from '../../../src/wire/protobuf.ts';
+import { statusCode } from '../../../src/service/proto/grpc/grpc-status.ts';
 import type { Since } from '../checkers/client-checker.ts';
 import {
   type Failure,

@@ -4,8 +4,13 @@
  * revision in its header, and each write must be found at that revision.
  */
 
-import { wholeRange } from '../../../src/state/commands/built-commands.ts';
-import type { KeyOp, PutOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import { wholeRange } from '../../../src/service/state/commands/built-commands.ts';
+import type {
+  KeyOp,
+  PutOp,
+  RangeOp,
+  TxnOp,
+} from '../../../src/service/state/commands/key-commands.ts';
 import { text } from '../../support/state/fixtures.ts';
 import { KeyWorld } from '../../support/state/key-world.ts';
 import type { Since } from '../checkers/client-checker.ts';

@@ -3,17 +3,18 @@
  * inverse of src/addons/etcd/front/key-requests.ts, and shares no code with it.
  */
 
+import type { MessageType, Writable } from '../../../src/core/wire/protobuf.ts';
+import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
+import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
 import type {
   KeyRange,
   KeyResult,
   KeyValue,
   RangeResult,
   TxnResult,
-} from '../../../src/model/data.ts';
-import { leaseIdOf64 } from '../../../src/model/lease-id.ts';
-import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
-import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
+} from '../../../src/service/model/data.ts';
+import { leaseIdOf64 } from '../../../src/service/model/lease-id.ts';
 import type {
   Compare,
   DeleteRangeOp,
@@ -21,8 +22,7 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../src/state/commands/key-commands.ts';
-import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
+} from '../../../src/service/state/commands/key-commands.ts';
 import { demand } from '../checkers/violation.ts';
 import type { Rpc } from './grpc-channel.ts';
 

@@ -9,14 +9,14 @@
  * with the last state that this server has shown.
  */
 
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { MessageType, Writable } from '../../../src/core/wire/protobuf.ts';
 import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.ts';
 import {
   Empty,
   HeaderOnly,
   type WatchResponse,
 } from '../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
 import { text } from '../../support/state/fixtures.ts';
 import type { Since } from '../checkers/client-checker.ts';
 import type { Failure } from '../checkers/etcd-checker.ts';

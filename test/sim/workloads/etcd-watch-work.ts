@@ -8,12 +8,12 @@
  * Kubernetes' caches depend on that.
  */
 
-import type { KeyEvent } from '../../../src/client/types/key-shapes.ts';
 import type {
   Event,
   WatchRequest,
   WatchResponse,
 } from '../../../src/proto/generated/etcdserverpb/kv.ts';
+import type { KeyEvent } from '../../../src/service/client/types/key-shapes.ts';
 import { text } from '../../support/state/fixtures.ts';
 import { KeyWorld } from '../../support/state/key-world.ts';
 import type { HeaderCheck } from '../checkers/etcd-checker.ts';

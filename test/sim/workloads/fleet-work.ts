@@ -8,8 +8,8 @@
 import type { StateMachine } from '../../../src/addons/machines/machine-shapes.ts';
 import { streamsOf } from '../../../src/addons/machines/records.ts';
 import type { ShardHandler } from '../../../src/addons/shards/shard-shapes.ts';
-import { QuorateError } from '../../../src/base/errors.ts';
-import { until } from '../../../src/client/support/abort.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import { until } from '../../../src/service/client/support/abort.ts';
 import { CommandChecker } from '../checkers/command-checker.ts';
 import { ownedStream, ShardChecker, shardCount } from '../checkers/shard-checker.ts';
 import { demand } from '../checkers/violation.ts';

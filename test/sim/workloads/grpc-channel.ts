@@ -4,9 +4,14 @@
  * as not sent. It ignores the server's flow control, because its requests are small.
  */
 
-import { statusCode } from '../../../src/proto/grpc/grpc-status.ts';
-import type { Headers } from '../../../src/proto/grpc/http2-stream.ts';
-import { decode, encode, type MessageType, type Writable } from '../../../src/wire/protobuf.ts';
+import {
+  decode,
+  encode,
+  type MessageType,
+  type Writable,
+} from '../../../src/core/wire/protobuf.ts';
+import { statusCode } from '../../../src/service/proto/grpc/grpc-status.ts';
+import type { Headers } from '../../../src/service/proto/grpc/http2-stream.ts';
 import { u32 } from '../../support/api/http2-frames.ts';
 import { demand } from '../checkers/violation.ts';
 import type { Party } from '../env/connection.ts';

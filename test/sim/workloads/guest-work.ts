@@ -10,14 +10,14 @@
  * served, and so not kept alive, without its permission.
  */
 
-import type { QuorateError } from '../../../src/base/errors.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import { named } from '../../../src/state/commands/auth-commands.ts';
-import { prefixed } from '../../../src/state/commands/built-commands.ts';
+import type { QuorateError } from '../../../src/core/base/errors.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
+import { named } from '../../../src/service/state/commands/auth-commands.ts';
+import { prefixed } from '../../../src/service/state/commands/built-commands.ts';
 import { changeAuth } from '../../support/client/auth-changes.ts';
 import { type Session, ZkClient } from '../../support/zookeeper/zk-client.ts';
 import { demand } from '../checkers/violation.ts';

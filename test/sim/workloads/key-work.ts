@@ -4,10 +4,10 @@
  * histories of single keys do not support transactions. The check has every revision of the store.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { RangeRead } from '../../../src/client/types/key-shapes.ts';
-import type { Index } from '../../../src/raft/types.ts';
-import type { TxnOp } from '../../../src/state/commands/key-commands.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import type { RangeRead } from '../../../src/service/client/types/key-shapes.ts';
+import type { TxnOp } from '../../../src/service/state/commands/key-commands.ts';
 import { keysOf, rangeWordsOf, transactionOf } from '../../support/client/transaction-words.ts';
 import { text } from '../../support/state/fixtures.ts';
 import { KeyWorld } from '../../support/state/key-world.ts';

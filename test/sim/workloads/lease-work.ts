@@ -3,8 +3,8 @@
  * sometimes dies while it has leases. If locks are enabled, it uses one, too.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
-import type { Lease } from '../../../src/client/calls/lease.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Lease } from '../../../src/service/client/calls/lease.ts';
 import type { WorkloadKnobs } from '../swarm.ts';
 import { LockWork, type LockWorkParts } from './lock-work.ts';
 

@@ -4,9 +4,9 @@
  * check can prove that no old holder wrote after a new one.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { Lock } from '../../../src/client/calls/lock-calls.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { Lock } from '../../../src/service/client/calls/lock-calls.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import type { ClientChecker } from '../checkers/client-checker.ts';
 import type { Marks } from '../marks.ts';
 import type { OpenCalls } from './open-calls.ts';

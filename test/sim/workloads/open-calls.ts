@@ -3,7 +3,7 @@
  * when the client dies.
  */
 
-import { QuorateError } from '../../../src/base/errors.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
 import { isError } from '../checkers/outcome.ts';
 import type { Trace } from '../trace.ts';
 

@@ -2,7 +2,7 @@
  * A client that follows a plain stream from its beginning, without end.
  */
 
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import type { ClientChecker } from '../checkers/client-checker.ts';
 import type { Marks } from '../marks.ts';
 

@@ -4,10 +4,10 @@
  * they must complete their work.
  */
 
-import { Rng } from '../../../src/base/rng.ts';
-import { createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
 import { simDialer } from '../env/sim-dialer.ts';
 import type { World } from '../world.ts';
 import { OpenCalls } from './open-calls.ts';

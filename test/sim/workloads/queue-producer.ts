@@ -7,7 +7,7 @@
  * to live. The model checks their replies.
  */
 
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import { jobStream, outPrefix } from '../checkers/delivery-checker.ts';
 import { demand } from '../checkers/violation.ts';
 import type { World } from '../world.ts';

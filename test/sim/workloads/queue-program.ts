@@ -3,8 +3,8 @@
  * own. What a program keeps outside of them survives its restart, like a file.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import type { SimProcess } from '../env/sim-process.ts';
 import type { OpenCalls } from './open-calls.ts';
 

@@ -4,7 +4,7 @@
  * once, in the order of the log.
  */
 
-import type { QuorateError } from '../../../src/base/errors.ts';
+import type { QuorateError } from '../../../src/core/base/errors.ts';
 import { outPrefix } from '../checkers/delivery-checker.ts';
 import { demand } from '../checkers/violation.ts';
 import type { World } from '../world.ts';

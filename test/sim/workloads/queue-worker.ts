@@ -4,8 +4,8 @@
  * the consumer stops when its group has nothing left.
  */
 
-import { QuorateError } from '../../../src/base/errors.ts';
-import type { Job } from '../../../src/client/types/group-shapes.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import type { Job } from '../../../src/service/client/types/group-shapes.ts';
 import {
   type DeliveryChecker,
   deadPrefix,

@@ -4,12 +4,16 @@
  * same streams, each with its own outdated knowledge, so many requests are rejected.
  */
 
-import type { QuorateError } from '../../../src/base/errors.ts';
-import type { Rng } from '../../../src/base/rng.ts';
-import type { Client } from '../../../src/client/client.ts';
-import type { AppendOptions, ReadResult, StreamChanged } from '../../../src/client/types/calls.ts';
-import type { StreamState } from '../../../src/model/data.ts';
-import type { StreamRecord } from '../../../src/proto/client/client-messages.ts';
+import type { QuorateError } from '../../../src/core/base/errors.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import type {
+  AppendOptions,
+  ReadResult,
+  StreamChanged,
+} from '../../../src/service/client/types/calls.ts';
+import type { StreamState } from '../../../src/service/model/data.ts';
+import type { StreamRecord } from '../../../src/service/proto/client/client-messages.ts';
 import type { ClientChecker } from '../checkers/client-checker.ts';
 import type { Marks } from '../marks.ts';
 import { DeletionWork } from './deletion-work.ts';

@@ -3,12 +3,12 @@
  * immediately or with a delay. A watch that was ended by a compaction is restarted where possible.
  */
 
-import { QuorateError } from '../../../src/base/errors.ts';
-import type { Rng } from '../../../src/base/rng.ts';
-import { takes } from '../../../src/client/arguments.ts';
-import { watchRequest } from '../../../src/client/calls/key-calls.ts';
-import type { Client } from '../../../src/client/client.ts';
-import type { Watch, WatchOptions } from '../../../src/client/types/key-shapes.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import { takes } from '../../../src/service/client/arguments.ts';
+import { watchRequest } from '../../../src/service/client/calls/key-calls.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import type { Watch, WatchOptions } from '../../../src/service/client/types/key-shapes.ts';
 import { keyRangeOf, keysOf } from '../../support/client/transaction-words.ts';
 import type { KeyModel } from '../../support/state/key-model.ts';
 import { KeyWorld } from '../../support/state/key-world.ts';

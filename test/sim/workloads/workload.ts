@@ -4,13 +4,13 @@
  * the checks.
  */
 
-import type { ErrorCode } from '../../../src/base/errors.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
-import type { CallOptions, Data } from '../../../src/client/types/calls.ts';
-import type { Index } from '../../../src/raft/types.ts';
+import type { ErrorCode } from '../../../src/core/base/errors.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Index } from '../../../src/core/raft/types.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
+import type { CallOptions, Data } from '../../../src/service/client/types/calls.ts';
 import { questionOf } from '../../support/client/transaction-words.ts';
 import type { ClientChecker, Since } from '../checkers/client-checker.ts';
 import { type Asked, gotReply, type History } from '../checkers/history.ts';

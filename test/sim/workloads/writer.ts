@@ -3,9 +3,9 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { Outcome } from '../../../src/serving/api.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Command, Reply } from '../../../src/state/commands/commands.ts';
+import type { Outcome } from '../../../src/service/serving/api.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../src/service/state/commands/commands.ts';
 import type { SimHost } from '../env/sim-host.ts';
 import type { World } from '../world.ts';
 

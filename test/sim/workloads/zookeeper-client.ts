@@ -4,7 +4,7 @@
  * while writes are open. All that it receives is checked (zookeeper-checker.ts).
  */
 
-import { Rng } from '../../../src/base/rng.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
 import { type Answer, type Session, ZkClient } from '../../support/zookeeper/zk-client.ts';
 import type { Request } from '../../support/zookeeper/zk-codec.ts';
 import { demand } from '../checkers/violation.ts';

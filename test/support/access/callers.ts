@@ -5,11 +5,11 @@
 
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
-import type { Method } from '../../../src/api/grpc/methods.ts';
-import { bytesOf } from '../../../src/api/http/json-messages.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { createClientDialer } from '../../../src/client/connection/client-dialer.ts';
-import { descriptors } from '../../../src/proto/descriptors.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import type { Method } from '../../../src/service/api/grpc/methods.ts';
+import { bytesOf } from '../../../src/service/api/http/json-messages.ts';
+import { createClientDialer } from '../../../src/service/client/connection/client-dialer.ts';
+import { descriptors } from '../../../src/service/proto/descriptors.ts';
 import { BatchLine, call as batched } from '../api/batch-line.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import type { ZkClient } from '../zookeeper/zk-client.ts';

@@ -4,11 +4,11 @@
 
 import { get } from 'node:http';
 import { connect as connectSocket } from 'node:net';
-import { hostOf, portOf } from '../../../src/base/encoding/addresses.ts';
-import { connect } from '../../../src/client/connect.ts';
+import { hostOf, portOf } from '../../../src/core/base/encoding/addresses.ts';
 import { RangeRequest, RangeResponse } from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as health from '../../../src/proto/generated/grpc/health/v1/health.ts';
 import * as reflection from '../../../src/proto/generated/grpc/reflection/v1/reflection.ts';
+import { connect } from '../../../src/service/client/connect.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { ZkClient } from '../zookeeper/zk-client.ts';
 

@@ -5,7 +5,7 @@
  */
 
 import type { opCode } from '../../../src/addons/zookeeper/front/requests.ts';
-import type { Names } from '../../../src/state/commands/permission-names.ts';
+import type { Names } from '../../../src/service/state/commands/permission-names.ts';
 import { text } from '../state/fixtures.ts';
 import type { Request } from '../zookeeper/zk-codec.ts';
 

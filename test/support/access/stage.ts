@@ -3,9 +3,9 @@
  */
 
 import { hashSync } from 'bcryptjs';
-import { type Client, connect } from '../../../src/client/connect.ts';
-import type { ServerOptions } from '../../../src/server/embed.ts';
-import type { Permission } from '../../../src/state/commands/auth-commands.ts';
+import { type Client, connect } from '../../../src/service/client/connect.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
+import type { Permission } from '../../../src/service/state/commands/auth-commands.ts';
 import { type Change, changeAuth } from '../client/auth-changes.ts';
 import { createTestServer } from '../server/test-server.ts';
 import { withDirectory } from '../server/with-directory.ts';

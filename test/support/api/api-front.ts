@@ -2,19 +2,19 @@
  * Serves `quorate.v1` to clients on a `ClientStream`, for tests without HTTP/2.
  */
 
-import { ClientMemory } from '../../../src/api/admission/client-memory.ts';
-import type { Authorizer } from '../../../src/api/auth/authorizer.ts';
-import type { Api } from '../../../src/api/common/api.ts';
-import type { Front } from '../../../src/api/common/front.ts';
-import { ServerSession } from '../../../src/api/common/server-session.ts';
-import type { ClientPath } from '../../../src/api/grpc/methods.ts';
-import { serveStream } from '../../../src/api/quorate/batch/local-transport.ts';
-import { type QuorateOptions, quorateApi } from '../../../src/api/quorate/quorate-api.ts';
-import type { Clock } from '../../../src/base/clock.ts';
-import { silentLog } from '../../../src/base/log.ts';
-import type { Usage } from '../../../src/base/metrics/usage.ts';
-import type { ReplicaApi } from '../../../src/serving/api.ts';
-import type { ClientStream } from '../../../src/transport/transport.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import type { Usage } from '../../../src/core/base/metrics/usage.ts';
+import type { ClientStream } from '../../../src/core/transport/transport.ts';
+import { ClientMemory } from '../../../src/service/api/admission/client-memory.ts';
+import type { Authorizer } from '../../../src/service/api/auth/authorizer.ts';
+import type { Api } from '../../../src/service/api/common/api.ts';
+import type { Front } from '../../../src/service/api/common/front.ts';
+import { ServerSession } from '../../../src/service/api/common/server-session.ts';
+import type { ClientPath } from '../../../src/service/api/grpc/methods.ts';
+import { serveStream } from '../../../src/service/api/quorate/batch/local-transport.ts';
+import { type QuorateOptions, quorateApi } from '../../../src/service/api/quorate/quorate-api.ts';
+import type { ReplicaApi } from '../../../src/service/serving/api.ts';
 
 /** A client with the secret. */
 export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoot: true };

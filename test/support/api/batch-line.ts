@@ -2,15 +2,15 @@
  * The client's end of a Batch for tests: it sends single calls, and keeps all that comes back.
  */
 
+import type { ClientStream } from '../../../src/core/transport/transport.ts';
+import { type Decoded, encode, type Writable } from '../../../src/core/wire/protobuf.ts';
+import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
 import {
   type ApiMethod,
   batchResponseOf,
   methods,
   responseOf,
-} from '../../../src/proto/client/api.ts';
-import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import type { ClientStream } from '../../../src/transport/transport.ts';
-import { type Decoded, encode, type Writable } from '../../../src/wire/protobuf.ts';
+} from '../../../src/service/proto/client/api.ts';
 import type { Message } from './grpc-client.ts';
 
 export type BatchCall = Writable<v1.BatchCall>;

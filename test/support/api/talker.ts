@@ -2,9 +2,9 @@
  * A client of Batch for tests, at a cluster in memory.
  */
 
-import type { QuorateOptions } from '../../../src/api/quorate/quorate-api.ts';
-import type { ErrorInfo } from '../../../src/base/errors.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
+import type { ErrorInfo } from '../../../src/core/base/errors.ts';
+import type { QuorateOptions } from '../../../src/service/api/quorate/quorate-api.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
 import { MemoryCluster } from '../client/memory-cluster.ts';
 import { type MemoryStream, streamPair } from '../client/memory-stream.ts';
 import { FakeClock } from '../fake-clock.ts';

@@ -12,9 +12,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.ts';
-import { RetryingStore } from '../../../src/tools/backup/continuous/retrying-store.ts';
-import { S3Store } from '../../../src/tools/backup/continuous/s3-store.ts';
+import { BackupFolder } from '../../../src/service/tools/backup/continuous/backup-folder.ts';
+import { RetryingStore } from '../../../src/service/tools/backup/continuous/retrying-store.ts';
+import { S3Store } from '../../../src/service/tools/backup/continuous/s3-store.ts';
 import { StoreClock } from './store-clock.ts';
 
 interface Reply {

@@ -3,8 +3,8 @@
  * passes only when the test fires it. So the load of the machine cannot change the result.
  */
 
-import type { Timer } from '../../../src/base/clock.ts';
-import { idleMillisMax } from '../../../src/tools/backup/continuous/retrying-store.ts';
+import type { Timer } from '../../../src/core/base/clock.ts';
+import { idleMillisMax } from '../../../src/service/tools/backup/continuous/retrying-store.ts';
 import { FakeClock } from '../fake-clock.ts';
 
 export class StoreClock extends FakeClock {

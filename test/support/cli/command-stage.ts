@@ -2,12 +2,12 @@
  * A command of the command line against a cluster in memory, and what it prints.
  */
 
-import { nodeClock } from '../../../src/base/node-clock.ts';
-import { CommandContext } from '../../../src/cli/common/context.ts';
-import { describeError } from '../../../src/cli/common/error-text.ts';
-import { runCommandLine } from '../../../src/cli/common/usage.ts';
-import { buildShellProgram } from '../../../src/cli/program.ts';
-import type { Client } from '../../../src/client/client.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
+import { CommandContext } from '../../../src/service/cli/common/context.ts';
+import { describeError } from '../../../src/service/cli/common/error-text.ts';
+import { runCommandLine } from '../../../src/service/cli/common/usage.ts';
+import { buildShellProgram } from '../../../src/service/cli/program.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import { MemoryCluster } from '../client/memory-cluster.ts';
 
 /** To be ended: a server looks for its leader as long as it has clients, and at its leases as long

@@ -2,8 +2,8 @@
  * A shell against a cluster in memory: each line goes through the parser of the command line.
  */
 
-import { buildShellProgram } from '../../../src/cli/program.ts';
-import { ShellCommands } from '../../../src/cli/shell/shell-commands.ts';
+import { buildShellProgram } from '../../../src/service/cli/program.ts';
+import { ShellCommands } from '../../../src/service/cli/shell/shell-commands.ts';
 import { CommandStage } from './command-stage.ts';
 
 /** A cluster, and a shell that is connected to it. */

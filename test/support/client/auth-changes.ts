@@ -2,8 +2,8 @@
  * Lets tests write changes of users as the machine has them.
  */
 
-import type { Client } from '../../../src/client/client.ts';
-import type { AuthChange } from '../../../src/state/commands/auth-commands.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import type { AuthChange } from '../../../src/service/state/commands/auth-commands.ts';
 
 /** A change without a key for tokens, which the server makes. */
 export type Change = Exclude<AuthChange, WithKey> | WithKey;

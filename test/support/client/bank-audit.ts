@@ -4,9 +4,9 @@
 
 import { namesOf } from '../../../src/addons/entities/names.ts';
 import type { Row } from '../../../src/addons/entities/sends.ts';
-import type { Client } from '../../../src/client/client.ts';
-import { decodeValue } from '../../../src/client/support/structured.ts';
-import { asText } from '../../../src/client/values.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import { decodeValue } from '../../../src/service/client/support/structured.ts';
+import { asText } from '../../../src/service/client/values.ts';
 import { type Account, accountIds, firstBalance } from './bank.ts';
 
 const names = namesOf('bank');

@@ -11,7 +11,7 @@
  */
 
 import type { Entities } from '../../../src/addons/entities/entity-shapes.ts';
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import {
   type Account,
   accountIds,

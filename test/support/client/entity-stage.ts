@@ -5,16 +5,16 @@
  */
 
 import type { Request } from '../../../src/addons/entities/protocol.ts';
-import type { Clock } from '../../../src/base/clock.ts';
-import { QuorateError } from '../../../src/base/errors.ts';
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import type { SentCall } from '../../../src/client/fleet/sends.ts';
-import { Workload } from '../../../src/client/fleet/workload.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
-import { decodeValue, encodeValue } from '../../../src/client/support/structured.ts';
-import type { MessageHandler } from '../../../src/client/types/fleet-shapes.ts';
-import type { ClientDialer } from '../../../src/transport/transport.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import { QuorateError } from '../../../src/core/base/errors.ts';
+import type { ClientDialer } from '../../../src/core/transport/transport.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import type { SentCall } from '../../../src/service/client/fleet/sends.ts';
+import { Workload } from '../../../src/service/client/fleet/workload.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
+import { decodeValue, encodeValue } from '../../../src/service/client/support/structured.ts';
+import type { MessageHandler } from '../../../src/service/client/types/fleet-shapes.ts';
 import { world } from './world.ts';
 
 /** What becomes of a message: how long it and its reply take (Infinity: lost), and whether its

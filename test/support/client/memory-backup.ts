@@ -3,12 +3,19 @@
  * goes on as `quorate snapshot restore` makes it.
  */
 
-import type { ReplacedCluster, StreamRecord } from '../../../src/proto/client/client-messages.ts';
-import type { Entry } from '../../../src/raft/types.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import { floorAt, numbersBehind, rowsForNewCluster } from '../../../src/state/new-cluster.ts';
-import { MachineRestoring } from '../../../src/state/restoring.ts';
-import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
+import type {
+  ReplacedCluster,
+  StreamRecord,
+} from '../../../src/service/proto/client/client-messages.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
+import {
+  floorAt,
+  numbersBehind,
+  rowsForNewCluster,
+} from '../../../src/service/state/new-cluster.ts';
+import { MachineRestoring } from '../../../src/service/state/restoring.ts';
+import type { FrozenState, StateRow } from '../../../src/service/state/snapshots/state-rows.ts';
 import type { MemoryCluster } from './memory-cluster.ts';
 
 /** What a backup is taken of. */

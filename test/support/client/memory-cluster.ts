@@ -5,32 +5,32 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { QuorateOptions } from '../../../src/api/quorate/quorate-api.ts';
-import type { Clock } from '../../../src/base/clock.ts';
-import type { ErrorInfo } from '../../../src/base/errors.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore, type ClientDeps } from '../../../src/client/core.ts';
-import { type ConnectOptions, resolveOptions } from '../../../src/client/options.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import type { ErrorInfo } from '../../../src/core/base/errors.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import type { Entry } from '../../../src/core/raft/types.ts';
+import type { ClientDialer, ClientStream } from '../../../src/core/transport/transport.ts';
+import type { OperatorRequest, OperatorResponse } from '../../../src/core/wire/operator-methods.ts';
+import { verdictOf } from '../../../src/core/wire/status/verdict.ts';
+import type { QuorateOptions } from '../../../src/service/api/quorate/quorate-api.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore, type ClientDeps } from '../../../src/service/client/core.ts';
+import { type ConnectOptions, resolveOptions } from '../../../src/service/client/options.ts';
 import type {
   ClusterStatus,
   MemberStatus,
   ObservedStatus,
   ReplacedCluster,
   StreamRecord,
-} from '../../../src/proto/client/client-messages.ts';
-import type { Entry } from '../../../src/raft/types.ts';
-import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/serving/api.ts';
-import { LeaseManager } from '../../../src/serving/leases/lease-manager.ts';
-import { RecordReader } from '../../../src/serving/reads/record-reader.ts';
-import { StreamChanges } from '../../../src/serving/reads/stream-changes.ts';
-import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Command, Reply } from '../../../src/state/commands/commands.ts';
-import { Machine } from '../../../src/state/machine.ts';
-import type { ClientDialer, ClientStream } from '../../../src/transport/transport.ts';
-import type { OperatorRequest, OperatorResponse } from '../../../src/wire/operator-methods.ts';
-import { verdictOf } from '../../../src/wire/status/verdict.ts';
-import { entry } from '../../unit/raft/lone-core.ts';
+} from '../../../src/service/proto/client/client-messages.ts';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/service/serving/api.ts';
+import { LeaseManager } from '../../../src/service/serving/leases/lease-manager.ts';
+import { RecordReader } from '../../../src/service/serving/reads/record-reader.ts';
+import { StreamChanges } from '../../../src/service/serving/reads/stream-changes.ts';
+import { decodeCommand, encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Command, Reply } from '../../../src/service/state/commands/commands.ts';
+import { Machine } from '../../../src/service/state/machine.ts';
+import { entry } from '../../unit/core/raft/lone-core.ts';
 import { ApiFront } from '../api/api-front.ts';
 import { testGate } from '../api/test-gate.ts';
 import type { MemoryBackup } from './memory-backup.ts';

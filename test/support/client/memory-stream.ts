@@ -2,9 +2,9 @@
  * A client's stream as two queues in memory, whose ends a test can fill up, break and count.
  */
 
-import type { Clock } from '../../../src/base/clock.ts';
-import { type Payload, wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import type { ClientStream } from '../../../src/transport/transport.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import { type Payload, wholeOf } from '../../../src/core/base/encoding/byte-parts.ts';
+import type { ClientStream } from '../../../src/core/transport/transport.ts';
 
 /** One end of a stream in memory. */
 export class MemoryStream implements ClientStream {

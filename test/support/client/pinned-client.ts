@@ -2,10 +2,10 @@
  * A client that reaches only one server of a cluster in memory. Killing that server cuts it off.
  */
 
-import { type Client, createClient } from '../../../src/client/client.ts';
-import { ClientCore } from '../../../src/client/core.ts';
-import { resolveOptions } from '../../../src/client/options.ts';
-import type { ClientDialer } from '../../../src/transport/transport.ts';
+import type { ClientDialer } from '../../../src/core/transport/transport.ts';
+import { type Client, createClient } from '../../../src/service/client/client.ts';
+import { ClientCore } from '../../../src/service/client/core.ts';
+import { resolveOptions } from '../../../src/service/client/options.ts';
 import type { MemoryCluster } from './memory-cluster.ts';
 
 export function pinnedClient(cluster: MemoryCluster, address: string, seed: number): Client {

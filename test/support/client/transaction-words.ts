@@ -2,8 +2,10 @@
  * Operations of the machine in the words of callers, and back as the client reads them.
  */
 
-import { Operations, rangeOf } from '../../../src/api/quorate/methods/operations.ts';
-import { takes } from '../../../src/client/arguments.ts';
+import { encode, type MessageType, type Writable } from '../../../src/core/wire/protobuf.ts';
+import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
+import { Operations, rangeOf } from '../../../src/service/api/quorate/methods/operations.ts';
+import { takes } from '../../../src/service/client/arguments.ts';
 import type {
   KeyAction,
   KeyCondition,
@@ -11,12 +13,15 @@ import type {
   RangeOpOptions,
   Transaction,
   ValueCondition,
-} from '../../../src/client/types/key-shapes.ts';
-import type { KeyRange } from '../../../src/model/data.ts';
-import { responseOf } from '../../../src/proto/client/api.ts';
-import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.ts';
-import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
-import { encode, type MessageType, type Writable } from '../../../src/wire/protobuf.ts';
+} from '../../../src/service/client/types/key-shapes.ts';
+import type { KeyRange } from '../../../src/service/model/data.ts';
+import { responseOf } from '../../../src/service/proto/client/api.ts';
+import type {
+  Compare,
+  KeyOp,
+  RangeOp,
+  TxnOp,
+} from '../../../src/service/state/commands/key-commands.ts';
 
 const operations = new Operations(Number.POSITIVE_INFINITY);
 

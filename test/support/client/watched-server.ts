@@ -3,12 +3,12 @@
  * test holds it back: then it has one of its own, which is behind.
  */
 
-import type { Clock } from '../../../src/base/clock.ts';
-import type { ErrorInfo } from '../../../src/base/errors.ts';
-import type { Entry, LogBase } from '../../../src/raft/types.ts';
-import { KeyWatches } from '../../../src/serving/watches/key-watches.ts';
-import { decodeCommand } from '../../../src/state/commands/command-codec.ts';
-import { Machine } from '../../../src/state/machine.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import type { ErrorInfo } from '../../../src/core/base/errors.ts';
+import type { Entry, LogBase } from '../../../src/core/raft/types.ts';
+import { KeyWatches } from '../../../src/service/serving/watches/key-watches.ts';
+import { decodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import { Machine } from '../../../src/service/state/machine.ts';
 
 /** What the log of the cluster begins from. */
 export const memoryBase: LogBase = {

@@ -2,7 +2,7 @@
  * What the tests of the client share: a cluster in virtual time, and errors for it to answer with.
  */
 
-import type { ErrorCode, ErrorInfo } from '../../../src/base/errors.ts';
+import type { ErrorCode, ErrorInfo } from '../../../src/core/base/errors.ts';
 import { FakeClock } from '../fake-clock.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 

@@ -2,7 +2,7 @@
  * What a record says about a server with default settings and no trouble. Tests add who it is.
  */
 
-import type { MemberRecord } from '../../../src/transport/messages/member-record.ts';
+import type { MemberRecord } from '../../../src/core/transport/messages/member-record.ts';
 
 /** The fields of a record that do not identify its server. */
 export const plainFacts = {

@@ -3,22 +3,22 @@
  */
 
 import * as fc from 'fast-check';
-import { type ErrorCode, type ErrorInfo, errorTable } from '../../../src/base/errors.ts';
-import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
-import type { Message } from '../../../src/raft/messages.ts';
-import type { Configuration, Entry, LogBase, MemberInfo } from '../../../src/raft/types.ts';
-import { encodeCommand } from '../../../src/state/commands/command-codec.ts';
-import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.ts';
-import { mayShare, sharedWriteBytesMax } from '../../../src/state/commands/shared-entry.ts';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../../../src/core/base/errors.ts';
+import type { Message } from '../../../src/core/raft/messages.ts';
+import type { Configuration, Entry, LogBase, MemberInfo } from '../../../src/core/raft/types.ts';
 import {
   clusterRelations,
   startupStates,
-} from '../../../src/transport/messages/discovery-answers.ts';
-import type { ForwardMessage } from '../../../src/transport/messages/forward-codec.ts';
-import type { Handshake } from '../../../src/transport/messages/handshake.ts';
-import type { ControlMessage } from '../../../src/transport/messages/peer-messages.ts';
-import type { SignedBootstrap } from '../../../src/wire/bootstrap-record.ts';
-import { leaderMethods } from '../../../src/wire/operator-methods.ts';
+} from '../../../src/core/transport/messages/discovery-answers.ts';
+import type { ForwardMessage } from '../../../src/core/transport/messages/forward-codec.ts';
+import type { Handshake } from '../../../src/core/transport/messages/handshake.ts';
+import type { ControlMessage } from '../../../src/core/transport/messages/peer-messages.ts';
+import type { SignedBootstrap } from '../../../src/core/wire/bootstrap-record.ts';
+import { leaderMethods } from '../../../src/core/wire/operator-methods.ts';
+import type { SessionTag } from '../../../src/service/model/sessions/session-tag.ts';
+import { encodeCommand } from '../../../src/service/state/commands/command-codec.ts';
+import type { Command, Reply, StreamChange } from '../../../src/service/state/commands/commands.ts';
+import { mayShare, sharedWriteBytesMax } from '../../../src/service/state/commands/shared-entry.ts';
 import { authCommand, authReply } from './auth-arbitraries.ts';
 import {
   addresses,

@@ -3,16 +3,16 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
+import type { SessionTag } from '../../../src/service/model/sessions/session-tag.ts';
 import {
   type AuthChange,
   type AuthError,
   accesses,
   authErrorMessages,
   spaces,
-} from '../../../src/state/commands/auth-commands.ts';
-import type { Command, Reply } from '../../../src/state/commands/commands.ts';
-import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
+} from '../../../src/service/state/commands/auth-commands.ts';
+import type { Command, Reply } from '../../../src/service/state/commands/commands.ts';
+import type { StateRow } from '../../../src/service/state/snapshots/state-rows.ts';
 import { counter, line } from './basic-arbitraries.ts';
 
 const is = <const Word>(...words: Word[]) => fc.constantFrom(...words);

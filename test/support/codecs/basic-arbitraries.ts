@@ -3,7 +3,7 @@
  */
 
 import * as fc from 'fast-check';
-import { type LeaseId, leaseIdOf } from '../../../src/model/lease-id.ts';
+import { type LeaseId, leaseIdOf } from '../../../src/service/model/lease-id.ts';
 
 /** A counter, often at an edge of 32 or 53 bits. */
 export const counter = fc.oneof(

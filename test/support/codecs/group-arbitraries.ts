@@ -3,9 +3,12 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
-import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.ts';
-import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import type { SessionTag } from '../../../src/service/model/sessions/session-tag.ts';
+import type {
+  GroupCommand,
+  GroupReply,
+} from '../../../src/service/state/commands/group-commands.ts';
+import type { StateRow } from '../../../src/service/state/snapshots/state-rows.ts';
 import { counter, line, positive, withAdded } from './basic-arbitraries.ts';
 
 const is = <const Word>(word: Word) => fc.constant(word);

@@ -10,7 +10,7 @@ import type {
   RangeResult,
   SortTarget,
   TxnResult,
-} from '../../../src/model/data.ts';
+} from '../../../src/service/model/data.ts';
 import type {
   AddOp,
   AppendConditions,
@@ -21,7 +21,7 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../src/state/commands/key-commands.ts';
+} from '../../../src/service/state/commands/key-commands.ts';
 import { bytes, counter, leaseId, line, positive } from './basic-arbitraries.ts';
 
 /** One key, or a range of them. */

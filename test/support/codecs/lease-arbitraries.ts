@@ -3,9 +3,12 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
-import type { LeaseCommand, LeaseReply } from '../../../src/state/commands/lease-commands.ts';
-import type { StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import type { SessionTag } from '../../../src/service/model/sessions/session-tag.ts';
+import type {
+  LeaseCommand,
+  LeaseReply,
+} from '../../../src/service/state/commands/lease-commands.ts';
+import type { StateRow } from '../../../src/service/state/snapshots/state-rows.ts';
 import { counter, leaseId, positive } from './basic-arbitraries.ts';
 
 /** Often one behind the other, as leases are that one client holds. */

@@ -3,8 +3,8 @@
  */
 
 import * as fc from 'fast-check';
-import type { StreamState } from '../../../src/model/data.ts';
-import { streamViewsReported } from '../../../src/model/limits.ts';
+import type { StreamState } from '../../../src/service/model/data.ts';
+import { streamViewsReported } from '../../../src/service/model/limits.ts';
 import { counter, force, positive, withAdded } from './basic-arbitraries.ts';
 
 const view = fc.record({ view: counter, firstSeq: counter, endSeq: fc.option(positive) });

@@ -3,14 +3,14 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
+import type { SessionTag } from '../../../src/service/model/sessions/session-tag.ts';
 import type {
   ZnodeCommand,
   ZnodeOp,
   ZnodeReply,
   ZnodeRequest,
-} from '../../../src/state/zookeeper/znode-commands.ts';
-import type { ZnodeRow } from '../../../src/state/zookeeper/znode-rows.ts';
+} from '../../../src/service/state/zookeeper/znode-commands.ts';
+import type { ZnodeRow } from '../../../src/service/state/zookeeper/znode-rows.ts';
 import { caller } from './auth-arbitraries.ts';
 import { bytes, counter, leaseId, line } from './basic-arbitraries.ts';
 

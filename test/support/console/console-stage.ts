@@ -8,10 +8,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
-import { connect } from '../../../src/client/connect.ts';
-import type { ServerOptions } from '../../../src/server/embed.ts';
-import type { Server } from '../../../src/server/server.ts';
+import type { Client } from '../../../src/service/client/client.ts';
+import { connect } from '../../../src/service/client/connect.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
+import type { Server } from '../../../src/service/server/server.ts';
 import { within } from '../process/servers.ts';
 import { createTestServer } from '../server/test-server.ts';
 

@@ -6,9 +6,9 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { readConfig, type ServerConfig } from '../../../src/server/settings/config.ts';
-import { settingName, settings } from '../../../src/server/settings/settings.ts';
-import { newSecretText } from '../../../src/transport/network/network-secret.ts';
+import { newSecretText } from '../../../src/core/transport/network/network-secret.ts';
+import { readConfig, type ServerConfig } from '../../../src/service/server/settings/config.ts';
+import { settingName, settings } from '../../../src/service/server/settings/settings.ts';
 import { find, type Manifest } from './chart.ts';
 
 type Texts = Readonly<Record<string, string>>;

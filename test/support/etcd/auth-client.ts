@@ -3,11 +3,11 @@
  */
 
 import * as assert from 'uvu/assert';
+import type { MessageType } from '../../../src/core/wire/protobuf.ts';
 import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.ts';
 import * as clusterProto from '../../../src/proto/generated/etcdserverpb/cluster.ts';
 import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
-import type { MessageType } from '../../../src/wire/protobuf.ts';
 import { type Answer, EtcdClient } from './etcd-client.ts';
 
 const { Empty, HeaderOnly } = kvProto;

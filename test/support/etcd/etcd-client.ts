@@ -3,8 +3,8 @@
  */
 
 import * as http2 from 'node:http2';
-import type { MessageType, Writable } from '../../../src/wire/protobuf.ts';
-import { decode, encode } from '../../../src/wire/protobuf.ts';
+import type { MessageType, Writable } from '../../../src/core/wire/protobuf.ts';
+import { decode, encode } from '../../../src/core/wire/protobuf.ts';
 
 /** How a call ended. */
 export interface Answer<T> {

@@ -12,14 +12,14 @@
  *    (`server/storage/quota.go`).
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import type { LeaseId } from '../../../src/model/lease-id.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { MessageType } from '../../../src/core/wire/protobuf.ts';
 import * as clusterProto from '../../../src/proto/generated/etcdserverpb/cluster.ts';
 import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.ts';
 import * as electionProto from '../../../src/proto/generated/v3electionpb/election.ts';
 import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.ts';
-import type { MessageType } from '../../../src/wire/protobuf.ts';
+import type { LeaseId } from '../../../src/service/model/lease-id.ts';
 import type { Answer, EtcdClient } from './etcd-client.ts';
 
 /** One call. */

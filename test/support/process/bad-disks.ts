@@ -5,7 +5,7 @@
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/service/client/client.ts';
 import { type ServerProcess, Servers } from './servers.ts';
 
 const badDisk = fileURLToPath(new URL('./bad-disk.mjs', import.meta.url));

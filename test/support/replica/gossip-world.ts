@@ -4,13 +4,13 @@
  * for a run follows from its seed.
  */
 
-import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import type { Log, LogFields } from '../../../src/base/log.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { Gossip } from '../../../src/cluster/gossip/gossip.ts';
-import { OtherClusters } from '../../../src/cluster/gossip/other-clusters.ts';
-import type { Configuration } from '../../../src/raft/types.ts';
-import { probeTopology } from '../../../src/replica/links/probe-topology.ts';
+import { wholeOf } from '../../../src/core/base/encoding/byte-parts.ts';
+import type { Log, LogFields } from '../../../src/core/base/log.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { Gossip } from '../../../src/core/cluster/gossip/gossip.ts';
+import { OtherClusters } from '../../../src/core/cluster/gossip/other-clusters.ts';
+import type { Configuration } from '../../../src/core/raft/types.ts';
+import { probeTopology } from '../../../src/core/replica/links/probe-topology.ts';
 import { Scheduler } from '../../sim/env/scheduler.ts';
 import { SimProcess } from '../../sim/env/sim-process.ts';
 import { simSigner } from '../../sim/env/sim-signer.ts';

@@ -3,7 +3,7 @@
  * contract of the port: a question that is given up ends at once.
  */
 
-import type { SeedSource } from '../../../src/cluster/discovery/seeds.ts';
+import type { SeedSource } from '../../../src/core/cluster/discovery/seeds.ts';
 
 /** A source with the name `list`. */
 export class ListedSource implements SeedSource {

@@ -5,38 +5,42 @@
  * follower's disk.
  */
 
-import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import { gapHeadBytes, packPages, pageBytes } from '../../../src/base/encoding/packed-pages.ts';
-import { Rng } from '../../../src/base/rng.ts';
-import { StoreDamageError, ViewEndedError } from '../../../src/base/store.ts';
-import type { Entry, Index, MemberId } from '../../../src/raft/types.ts';
-import { Refs } from '../../../src/replica/consensus/driver.ts';
+import { wholeOf } from '../../../src/core/base/encoding/byte-parts.ts';
+import {
+  gapHeadBytes,
+  packPages,
+  pageBytes,
+} from '../../../src/core/base/encoding/packed-pages.ts';
+import { Rng } from '../../../src/core/base/rng.ts';
+import { StoreDamageError, ViewEndedError } from '../../../src/core/base/store.ts';
+import type { Entry, Index, MemberId } from '../../../src/core/raft/types.ts';
+import { Refs } from '../../../src/core/replica/consensus/driver.ts';
 import type {
   TransferSources,
   WantedRecords,
-} from '../../../src/replica/snapshots/outgoing-snapshot.ts';
-import type { StoreFile } from '../../../src/replica/snapshots/page-bytes.ts';
+} from '../../../src/core/replica/snapshots/outgoing-snapshot.ts';
+import type { StoreFile } from '../../../src/core/replica/snapshots/page-bytes.ts';
 import {
   type Declined,
   SnapshotReceiver,
-} from '../../../src/replica/snapshots/snapshot-receiver.ts';
-import { SnapshotSenders } from '../../../src/replica/snapshots/snapshot-senders.ts';
-import type { EncodedState } from '../../../src/replica/snapshots/state-bytes.ts';
-import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.ts';
-import type { DiskError, Done } from '../../../src/storage/disk/disk.ts';
-import type { LogStore, RecordsDone } from '../../../src/storage/log/log-store.ts';
+} from '../../../src/core/replica/snapshots/snapshot-receiver.ts';
+import { SnapshotSenders } from '../../../src/core/replica/snapshots/snapshot-senders.ts';
+import type { EncodedState } from '../../../src/core/replica/snapshots/state-bytes.ts';
+import type { SnapshotHeader } from '../../../src/core/storage/codecs/snapshot-codec.ts';
+import type { DiskError, Done } from '../../../src/core/storage/disk/disk.ts';
+import type { LogStore, RecordsDone } from '../../../src/core/storage/log/log-store.ts';
 import {
   type IncomingSnapshot,
   pagesWriteBytesMax,
   type SnapshotOffer,
   type Spool,
-} from '../../../src/storage/snapshots/snapshot-store.ts';
+} from '../../../src/core/storage/snapshots/snapshot-store.ts';
 import {
   decodeTransfer,
   encodeTransfer,
   type TransferMessage,
-} from '../../../src/transport/messages/transfer-codec.ts';
-import { entry } from '../../unit/raft/lone-core.ts';
+} from '../../../src/core/transport/messages/transfer-codec.ts';
+import { entry } from '../../unit/core/raft/lone-core.ts';
 import { FakeClock } from '../fake-clock.ts';
 import { base } from '../storage/wal-fixture.ts';
 import { CollectedLog } from '../transport/transport-world.ts';

@@ -4,19 +4,19 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { ErrorInfo } from '../../../src/base/errors.ts';
-import type { KeyValue } from '../../../src/model/data.ts';
+import type { ErrorInfo } from '../../../src/core/base/errors.ts';
+import type { KeyValue } from '../../../src/service/model/data.ts';
 import {
   type WatchRequest,
   type WatchRow,
   watchedBytes,
-} from '../../../src/proto/client/client-messages.ts';
-import type { ClientWatches, WatchListener } from '../../../src/serving/api.ts';
-import { ReadHolds } from '../../../src/serving/reads/read-holds.ts';
-import { KeyWatches } from '../../../src/serving/watches/key-watches.ts';
-import type { WriteOp } from '../../../src/state/commands/key-commands.ts';
-import { liveOf } from '../../../src/state/keys/key-index.ts';
-import type { Machine } from '../../../src/state/machine.ts';
+} from '../../../src/service/proto/client/client-messages.ts';
+import type { ClientWatches, WatchListener } from '../../../src/service/serving/api.ts';
+import { ReadHolds } from '../../../src/service/serving/reads/read-holds.ts';
+import { KeyWatches } from '../../../src/service/serving/watches/key-watches.ts';
+import type { WriteOp } from '../../../src/service/state/commands/key-commands.ts';
+import { liveOf } from '../../../src/service/state/keys/key-index.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
 import { FakeClock } from '../fake-clock.ts';
 import { Bench, text } from '../state/fixtures.ts';
 

@@ -5,7 +5,7 @@
  * a leader that falls silent, and a cluster that restarts as a whole, take that long.
  */
 
-import type { ServerOptions } from '../../../src/server/embed.ts';
+import type { ServerOptions } from '../../../src/service/server/embed.ts';
 
 /** Longer timeouts would slow each restart of a whole cluster. */
 const millis = { min: 2000, max: 3000 };

@@ -3,10 +3,10 @@
  * takes a second.
  */
 
-import { silentLog } from '../../../src/base/log.ts';
-import { mebibyte } from '../../../src/base/text/units.ts';
-import { createServerBy, type ServerOptions } from '../../../src/server/embed.ts';
-import { type Server, startServer } from '../../../src/server/server.ts';
+import { silentLog } from '../../../src/core/base/log.ts';
+import { mebibyte } from '../../../src/core/base/text/units.ts';
+import { createServerBy, type ServerOptions } from '../../../src/service/server/embed.ts';
+import { type Server, startServer } from '../../../src/service/server/server.ts';
 import { timeoutOptions } from './election-timeouts.ts';
 
 /** Like `createServer`, on any free port of loopback, without mDNS or a log, with long election

@@ -2,12 +2,12 @@
  * Small things that the machine's tests share.
  */
 
-import { PackedRows } from '../../../src/base/encoding/packed-rows.ts';
-import type { SessionTag } from '../../../src/model/sessions/session-tag.ts';
-import type { Configuration, LogBase, MemberId } from '../../../src/raft/types.ts';
-import type { Command, Reply } from '../../../src/state/commands/commands.ts';
-import { Machine } from '../../../src/state/machine.ts';
-import { MachineRestoring } from '../../../src/state/restoring.ts';
+import { PackedRows } from '../../../src/core/base/encoding/packed-rows.ts';
+import type { Configuration, LogBase, MemberId } from '../../../src/core/raft/types.ts';
+import type { SessionTag } from '../../../src/service/model/sessions/session-tag.ts';
+import type { Command, Reply } from '../../../src/service/state/commands/commands.ts';
+import { Machine } from '../../../src/service/state/machine.ts';
+import { MachineRestoring } from '../../../src/service/state/restoring.ts';
 
 /** A configuration of these voters and learners. */
 export function configurationOf(

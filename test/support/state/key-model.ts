@@ -4,9 +4,14 @@
  * code with the store, only the types of its words.
  */
 
-import type { KeyRange, KeyResult, KeyValue } from '../../../src/model/data.ts';
-import type { LeaseId } from '../../../src/model/lease-id.ts';
-import type { Compare, KeyOp, PutOp, RangeOp } from '../../../src/state/commands/key-commands.ts';
+import type { KeyRange, KeyResult, KeyValue } from '../../../src/service/model/data.ts';
+import type { LeaseId } from '../../../src/service/model/lease-id.ts';
+import type {
+  Compare,
+  KeyOp,
+  PutOp,
+  RangeOp,
+} from '../../../src/service/state/commands/key-commands.ts';
 
 /** A key as it stands. */
 export interface ModelPair {

@@ -2,7 +2,7 @@
  * Operations on keys as the tests write them: short, with keys and values as text.
  */
 
-import type { KeyRange, KeyValue } from '../../../src/model/data.ts';
+import type { KeyRange, KeyValue } from '../../../src/service/model/data.ts';
 import type {
   Compare,
   DeleteRangeOp,
@@ -10,8 +10,8 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../src/state/commands/key-commands.ts';
-import type { Machine } from '../../../src/state/machine.ts';
+} from '../../../src/service/state/commands/key-commands.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
 import { text } from './fixtures.ts';
 
 /** `a`: one key. `a..c`: from a up to c, which is not in it. `a..`: from a to the last. */

@@ -3,10 +3,15 @@
  * among them. The same seed gives the same operations.
  */
 
-import type { Rng } from '../../../src/base/rng.ts';
-import { textBytes } from '../../../src/base/text/byte-text.ts';
-import type { KeyRange, SortTarget } from '../../../src/model/data.ts';
-import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import { textBytes } from '../../../src/core/base/text/byte-text.ts';
+import type { KeyRange, SortTarget } from '../../../src/service/model/data.ts';
+import type {
+  Compare,
+  KeyOp,
+  RangeOp,
+  TxnOp,
+} from '../../../src/service/state/commands/key-commands.ts';
 import { text } from './fixtures.ts';
 
 const keys = ['a', 'aa', 'ab', 'b', 'b\u00ff', 'c', 'd', 'd\u0000', 'e'].map((key) =>

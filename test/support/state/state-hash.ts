@@ -3,11 +3,11 @@
  * production, without its pauses.
  */
 
-import type { Clock } from '../../../src/base/clock.ts';
-import { StateHashing } from '../../../src/replica/health/state-check.ts';
-import { Machine } from '../../../src/state/machine.ts';
-import { hashedState } from '../../../src/state/snapshots/hashed-state.ts';
-import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import { StateHashing } from '../../../src/core/replica/health/state-check.ts';
+import { Machine } from '../../../src/service/state/machine.ts';
+import { hashedState } from '../../../src/service/state/snapshots/hashed-state.ts';
+import type { FrozenState, StateRow } from '../../../src/service/state/snapshots/state-rows.ts';
 import { base } from './fixtures.ts';
 
 // As it is before the simulator watches it: a comparison is no snapshot.

@@ -2,10 +2,10 @@
  * What tests of the rows of streams share.
  */
 
-import type { Machine } from '../../../src/state/machine.ts';
-import { Rows } from '../../../src/state/rows/rows.ts';
-import type { StreamRowsAt } from '../../../src/state/streams/chunked-list.ts';
-import { StreamTable } from '../../../src/state/streams/stream-table.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
+import { Rows } from '../../../src/service/state/rows/rows.ts';
+import type { StreamRowsAt } from '../../../src/service/state/streams/chunked-list.ts';
+import { StreamTable } from '../../../src/service/state/streams/stream-table.ts';
 import { storedKeys } from './fixtures.ts';
 
 /** An empty table, for an index on its own. */

@@ -2,7 +2,7 @@
  * The command by which a leader reports the time, for tests in which there are no outages.
  */
 
-import type { CommandOf } from '../../../src/state/commands/commands.ts';
+import type { CommandOf } from '../../../src/service/state/commands/commands.ts';
 
 /** A time checkpoint at which uptime and lease time are both `millis`. */
 export function timeCheckpoint(millis: number, term = 1): CommandOf<'expireLeases'> {

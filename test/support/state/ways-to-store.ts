@@ -2,10 +2,10 @@
  * Every way in which a client can make the cluster keep bytes, and how an operator frees them.
  */
 
-import type { UntaggedCommand } from '../../../src/state/commands/built-commands.ts';
-import type { Command, StreamChange } from '../../../src/state/commands/commands.ts';
-import type { Machine } from '../../../src/state/machine.ts';
-import type { ZnodeRequest } from '../../../src/state/zookeeper/znode-commands.ts';
+import type { UntaggedCommand } from '../../../src/service/state/commands/built-commands.ts';
+import type { Command, StreamChange } from '../../../src/service/state/commands/commands.ts';
+import type { Machine } from '../../../src/service/state/machine.ts';
+import type { ZnodeRequest } from '../../../src/service/state/zookeeper/znode-commands.ts';
 import { text } from './fixtures.ts';
 import { put, remove, txn } from './key-ops.ts';
 

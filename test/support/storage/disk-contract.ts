@@ -5,7 +5,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Disk, DiskError, DiskFile, OpenOptions } from '../../../src/storage/disk/disk.ts';
+import type {
+  Disk,
+  DiskError,
+  DiskFile,
+  OpenOptions,
+} from '../../../src/core/storage/disk/disk.ts';
 import { rejectionOf } from '../caught-errors.ts';
 
 const readOnly: OpenOptions = { create: false, write: false, dataSync: false };

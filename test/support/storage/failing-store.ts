@@ -2,7 +2,7 @@
  * A store in memory for the tests that let each read fail in turn.
  */
 
-import { StoreDamageError, type StoreView } from '../../../src/base/store.ts';
+import { StoreDamageError, type StoreView } from '../../../src/core/base/store.ts';
 import { MemoryStore } from '../../sim/env/memory-store.ts';
 
 /** A store that finds damage after some reads. */

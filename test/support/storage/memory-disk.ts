@@ -11,7 +11,7 @@ import type {
   DiskFile,
   Done,
   OpenOptions,
-} from '../../../src/storage/disk/disk.ts';
+} from '../../../src/core/storage/disk/disk.ts';
 import { Content, type Fate } from '../../sim/env/disk-contents.ts';
 
 export type { Fate };

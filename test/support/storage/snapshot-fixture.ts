@@ -3,10 +3,10 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { LogBase } from '../../../src/raft/types.ts';
-import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.ts';
-import type { DiskError } from '../../../src/storage/disk/disk.ts';
-import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.ts';
+import type { LogBase } from '../../../src/core/raft/types.ts';
+import type { SnapshotHeader } from '../../../src/core/storage/codecs/snapshot-codec.ts';
+import type { DiskError } from '../../../src/core/storage/disk/disk.ts';
+import { SnapshotFiles } from '../../../src/core/storage/snapshots/snapshot-files.ts';
 import type { MemoryDisk } from './memory-disk.ts';
 import { base, checksum, EventLog } from './wal-fixture.ts';
 

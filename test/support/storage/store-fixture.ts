@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { Rng } from '../../../src/base/rng.ts';
-import type { RowChanges, RowReader, Store, StoreError } from '../../../src/base/store.ts';
-import { segmentLength } from '../../../src/storage/store/row-trie.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
+import type { RowChanges, RowReader, Store, StoreError } from '../../../src/core/base/store.ts';
+import { segmentLength } from '../../../src/core/storage/store/row-trie.ts';
 
 /** A change of a row. */
 export type Change = readonly [key: string, value: Uint8Array | null];

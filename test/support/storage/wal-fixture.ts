@@ -4,12 +4,12 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Log, LogFields } from '../../../src/base/log.ts';
-import type { Entry, LogBase } from '../../../src/raft/types.ts';
-import type { DiskError } from '../../../src/storage/disk/disk.ts';
-import type { LogStore } from '../../../src/storage/log/log-store.ts';
-import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.ts';
-import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.ts';
+import type { Log, LogFields } from '../../../src/core/base/log.ts';
+import type { Entry, LogBase } from '../../../src/core/raft/types.ts';
+import type { DiskError } from '../../../src/core/storage/disk/disk.ts';
+import type { LogStore } from '../../../src/core/storage/log/log-store.ts';
+import { createWal, type OpenedWal, openWal } from '../../../src/core/storage/log/open-wal.ts';
+import type { WalDeps, WalOptions } from '../../../src/core/storage/log/wal-options.ts';
 import { FakeClock } from '../fake-clock.ts';
 import type { MemoryDisk } from './memory-disk.ts';
 

@@ -3,9 +3,9 @@
  */
 
 import type { Socket } from 'node:net';
-import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import { MessageSplitter, prefixOf } from '../../../src/proto/grpc/message-splitter.ts';
-import type { ClientStream } from '../../../src/transport/transport.ts';
+import { wholeOf } from '../../../src/core/base/encoding/byte-parts.ts';
+import type { ClientStream } from '../../../src/core/transport/transport.ts';
+import { MessageSplitter, prefixOf } from '../../../src/service/proto/grpc/message-splitter.ts';
 
 /** The next message from such a server to a client, as text. */
 export function nextText(client: ClientStream): Promise<string> {

@@ -3,7 +3,7 @@
  * suite, and how two peers are linked.
  */
 
-import type { Transport } from '../../../src/transport/transport.ts';
+import type { Transport } from '../../../src/core/transport/transport.ts';
 import { bytes, Owner, within } from './transport-world.ts';
 
 /** A server of the suite. */

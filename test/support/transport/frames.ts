@@ -2,9 +2,9 @@
  * The bytes of frames, for tests that play the other end of a stream.
  */
 
-import { ByteWriter } from '../../../src/base/encoding/byte-writer.ts';
-import { frameKind, writeFrame } from '../../../src/transport/libp2p/streams/framing.ts';
-import { encodeSignal, type Signal } from '../../../src/transport/messages/signal-codec.ts';
+import { ByteWriter } from '../../../src/core/base/encoding/byte-writer.ts';
+import { frameKind, writeFrame } from '../../../src/core/transport/libp2p/streams/framing.ts';
+import { encodeSignal, type Signal } from '../../../src/core/transport/messages/signal-codec.ts';
 
 /** A frame with its length. */
 export function frame(kind: number, payload: Uint8Array): Uint8Array {

@@ -5,7 +5,7 @@
  * between.
  */
 
-import type { GossipSent } from '../../../src/transport/transport.ts';
+import type { GossipSent } from '../../../src/core/transport/transport.ts';
 
 /** Gossip that one server has sent so far. */
 export class GossipCount {

@@ -12,10 +12,10 @@ import { yamux } from '@libp2p/yamux';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import * as assert from 'uvu/assert';
-import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.ts';
-import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.ts';
-import type { TransportOptions } from '../../../src/transport/libp2p/transport-options.ts';
-import { encodeHandshake } from '../../../src/transport/messages/handshake-codec.ts';
+import { createTransport } from '../../../src/core/transport/libp2p/connections/libp2p-transport.ts';
+import { generatePeerKey } from '../../../src/core/transport/libp2p/peer-key.ts';
+import type { TransportOptions } from '../../../src/core/transport/libp2p/transport-options.ts';
+import { encodeHandshake } from '../../../src/core/transport/messages/handshake-codec.ts';
 import { signal } from './frames.ts';
 import { bytes, CollectedLog, Owner, realClock, within } from './transport-world.ts';
 

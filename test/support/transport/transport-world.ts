@@ -4,9 +4,9 @@
  */
 
 import type { Socket } from 'node:net';
-import type { Clock } from '../../../src/base/clock.ts';
-import type { Log, LogFields } from '../../../src/base/log.ts';
-import { nodeClock } from '../../../src/base/node-clock.ts';
+import type { Clock } from '../../../src/core/base/clock.ts';
+import type { Log, LogFields } from '../../../src/core/base/log.ts';
+import { nodeClock } from '../../../src/core/base/node-clock.ts';
 import type {
   Channel,
   ClientStream,
@@ -14,7 +14,7 @@ import type {
   Handshake,
   PeerId,
   TransportHandlers,
-} from '../../../src/transport/transport.ts';
+} from '../../../src/core/transport/transport.ts';
 import { serveBatch } from './batch-server.ts';
 
 /** The clock of this process. */

@@ -2,14 +2,14 @@
  * The messages between servers as their receiver gets them: in one array, also with a long value.
  */
 
-import { wholeOf } from '../../../src/base/encoding/byte-parts.ts';
-import type { Reply } from '../../../src/state/commands/commands.ts';
-import { reply } from '../../../src/state/reply-format.ts';
+import { wholeOf } from '../../../src/core/base/encoding/byte-parts.ts';
 import {
   type ForwardMessage,
   forwardCodec,
-} from '../../../src/transport/messages/forward-codec.ts';
-import * as messages from '../../../src/transport/messages/message-codec.ts';
+} from '../../../src/core/transport/messages/forward-codec.ts';
+import * as messages from '../../../src/core/transport/messages/message-codec.ts';
+import type { Reply } from '../../../src/service/state/commands/commands.ts';
+import { reply } from '../../../src/service/state/reply-format.ts';
 
 export function encodeMessage(message: Parameters<typeof messages.encodeMessage>[0]): Uint8Array {
   return wholeOf(messages.encodeMessage(message));

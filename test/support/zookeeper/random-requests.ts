@@ -4,7 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
-import type { Rng } from '../../../src/base/rng.ts';
+import type { Rng } from '../../../src/core/base/rng.ts';
 import { type Acl, openAcl, type Request } from './zk-codec.ts';
 
 /** The `user:hash` for a `user:password`. */

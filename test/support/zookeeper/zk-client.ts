@@ -4,7 +4,7 @@
  */
 
 import { createConnection } from 'node:net';
-import { hostOf, portOf } from '../../../src/base/encoding/addresses.ts';
+import { hostOf, portOf } from '../../../src/core/base/encoding/addresses.ts';
 import {
   encodeRequest,
   FrameReader,

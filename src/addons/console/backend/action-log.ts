@@ -4,10 +4,10 @@
  * Invariant: as everywhere in the log, there are no keys, values or passwords.
  */
 
-import type { UnaryMethod } from '../../../api/grpc/methods.ts';
-import type { Log } from '../../../base/log.ts';
-import { oneLine } from '../../../base/text/one-line.ts';
+import type { Log } from '../../../core/base/log.ts';
+import { oneLine } from '../../../core/base/text/one-line.ts';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.ts';
+import type { UnaryMethod } from '../../../service/api/grpc/methods.ts';
 
 type Names = Readonly<Record<'name' | 'stream' | 'group' | 'text' | 'address' | 'set', string>>;
 

@@ -8,9 +8,9 @@
 import type { ServerResponse } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import type { Call } from '../../../api/grpc/methods.ts';
-import { failure } from '../../../api/quorate/calls.ts';
-import type { Clock } from '../../../base/clock.ts';
+import type { Clock } from '../../../core/base/clock.ts';
+import type { Call } from '../../../service/api/grpc/methods.ts';
+import { failure } from '../../../service/api/quorate/calls.ts';
 import { Tickets } from './tickets.ts';
 
 /** How long a finished backup waits for its download, milliseconds. */

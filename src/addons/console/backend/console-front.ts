@@ -7,27 +7,8 @@
  * the console is set to `write`.
  */
 
-import { type Authorizer, Principal, wrongPassword } from '../../../api/auth/authorizer.ts';
-import { validateOrigin } from '../../../api/auth/foreign-page.ts';
-import { serviceOf } from '../../../api/auth/guarded-calls.ts';
-import type { LoginResult } from '../../../api/auth/logins.ts';
-import type { Front, FrontDeps } from '../../../api/common/front.ts';
-import type { Call, Service, UnaryMethod } from '../../../api/grpc/methods.ts';
-import { type Exchange, isForConsole } from '../../../api/http/http-exchange.ts';
-import { answerJson, type JsonGatewayDeps, sendError } from '../../../api/http/json-gateway.ts';
-import {
-  badRequest,
-  failure,
-  grpcError,
-  malformed,
-  orFail,
-  shortText,
-} from '../../../api/quorate/calls.ts';
-import { browsing, errorOf } from '../../../api/quorate/methods/browsing.ts';
-import { memberCall } from '../../../api/quorate/methods/member-calls.ts';
-import type { Timer } from '../../../base/clock.ts';
-import type { ErrorCode, ErrorInfo } from '../../../base/errors.ts';
-import { loginBytesMax } from '../../../model/limits.ts';
+import type { Timer } from '../../../core/base/clock.ts';
+import type { ErrorCode, ErrorInfo } from '../../../core/base/errors.ts';
 import {
   ConsoleDefinition,
   type Ticket,
@@ -37,7 +18,30 @@ import {
   type AuthenticateRequest,
   QuorateDefinition,
 } from '../../../proto/generated/quorate/v1/quorate.ts';
-import type { ReplicaApi } from '../../../serving/api.ts';
+import { type Authorizer, Principal, wrongPassword } from '../../../service/api/auth/authorizer.ts';
+import { validateOrigin } from '../../../service/api/auth/foreign-page.ts';
+import { serviceOf } from '../../../service/api/auth/guarded-calls.ts';
+import type { LoginResult } from '../../../service/api/auth/logins.ts';
+import type { Front, FrontDeps } from '../../../service/api/common/front.ts';
+import type { Call, Service, UnaryMethod } from '../../../service/api/grpc/methods.ts';
+import { type Exchange, isForConsole } from '../../../service/api/http/http-exchange.ts';
+import {
+  answerJson,
+  type JsonGatewayDeps,
+  sendError,
+} from '../../../service/api/http/json-gateway.ts';
+import {
+  badRequest,
+  failure,
+  grpcError,
+  malformed,
+  orFail,
+  shortText,
+} from '../../../service/api/quorate/calls.ts';
+import { browsing, errorOf } from '../../../service/api/quorate/methods/browsing.ts';
+import { memberCall } from '../../../service/api/quorate/methods/member-calls.ts';
+import { loginBytesMax } from '../../../service/model/limits.ts';
+import type { ReplicaApi } from '../../../service/serving/api.ts';
 import { actions, logged } from './action-log.ts';
 import { Backups, type SaveBackup } from './backups.ts';
 import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.ts';
@@ -358,7 +362,8 @@ export class ConsoleFront implements Front {
     authorizer.logins.logIn(login, call.client, answer);
   }
 
-  /** Begins a session, and ends the browser's former one, which no sign-out could reach any more. */
+  /** Begins a session, and ends the browser's former one, which no sign-out could reach any
+   * more. */
   #begin(call: Call<Ticket>, session: Session): void {
     this.#sessions.redeem((call.client as ConsoleClient).ticket);
     call.reply({ ticket: this.#sessions.issue(session) });

@@ -2,15 +2,7 @@
  * Answers the console's own queries about the servers, the users and the past of a key.
  */
 
-import type { Handlers } from '../../../api/auth/guarded-calls.ts';
-import { statusFor } from '../../../api/common/api.ts';
-import {
-  type BrowsingDeps,
-  browsing,
-  nameOf,
-  rowsMax,
-} from '../../../api/quorate/methods/browsing.ts';
-import type { MemberAnswers } from '../../../api/quorate/methods/member-calls.ts';
+import { ownMember } from '../../../core/wire/status/fit-members.ts';
 import type {
   ConsoleDefinition,
   LoadRequest,
@@ -19,9 +11,17 @@ import type {
   TimelineResponse,
   Versions_Version,
 } from '../../../proto/generated/quorate/console/v1/console.ts';
-import type { ReplicaApi } from '../../../serving/api.ts';
-import { authReport } from '../../../state/commands/auth-commands.ts';
-import { ownMember } from '../../../wire/status/fit-members.ts';
+import type { Handlers } from '../../../service/api/auth/guarded-calls.ts';
+import { statusFor } from '../../../service/api/common/api.ts';
+import {
+  type BrowsingDeps,
+  browsing,
+  nameOf,
+  rowsMax,
+} from '../../../service/api/quorate/methods/browsing.ts';
+import type { MemberAnswers } from '../../../service/api/quorate/methods/member-calls.ts';
+import type { ReplicaApi } from '../../../service/serving/api.ts';
+import { authReport } from '../../../service/state/commands/auth-commands.ts';
 import { clusterLoad } from './cluster-load.ts';
 import type { Library } from './library.ts';
 import { type LoadHistory, stepFor } from './load-history.ts';

@@ -6,18 +6,18 @@
  * Invariant: the work is limited, and an answer says so if the limit may have hidden a letter.
  */
 
-import { failure } from '../../../api/quorate/calls.ts';
-import { browsing, type View } from '../../../api/quorate/methods/browsing.ts';
-import { Slices } from '../../../api/quorate/methods/slices.ts';
-import { unlessThrown } from '../../../base/errors.ts';
-import { decodeUtf8 } from '../../../base/text/utf8.ts';
-import { streamsListedMax } from '../../../model/limits.ts';
+import { unlessThrown } from '../../../core/base/errors.ts';
+import { decodeUtf8 } from '../../../core/base/text/utf8.ts';
+import type { DeadLetters_Place } from '../../../proto/generated/quorate/console/v1/console.ts';
+import { failure } from '../../../service/api/quorate/calls.ts';
+import { browsing, type View } from '../../../service/api/quorate/methods/browsing.ts';
+import { Slices } from '../../../service/api/quorate/methods/slices.ts';
+import { streamsListedMax } from '../../../service/model/limits.ts';
 import {
   defaultDeadLetterStream,
   failuresSuffix,
-} from '../../../proto/client/dead-letter-names.ts';
-import type { DeadLetters_Place } from '../../../proto/generated/quorate/console/v1/console.ts';
-import type { Outcome, RecordsRead, StreamsListed } from '../../../serving/api.ts';
+} from '../../../service/proto/client/dead-letter-names.ts';
+import type { Outcome, RecordsRead, StreamsListed } from '../../../service/serving/api.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
 import { searchedMax } from './lease-queries.ts';
 

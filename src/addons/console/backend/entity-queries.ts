@@ -5,9 +5,9 @@
  * Invariant: the library's client may do everything, so each method here has the rule `root`.
  */
 
-import { browsing } from '../../../api/quorate/methods/browsing.ts';
 import type { EntityRequest } from '../../../proto/generated/quorate/console/v1/console.ts';
 import type { Done } from '../../../proto/generated/quorate/v1/quorate.ts';
+import { browsing } from '../../../service/api/quorate/methods/browsing.ts';
 import type { EntityView } from '../../entities/entity-view-shapes.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
 import { type Client, withClient } from './library.ts';

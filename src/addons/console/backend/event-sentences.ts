@@ -6,8 +6,8 @@
  * each event that the source logs, and fails if the event has no sentence.
  */
 
-import type { LogFields } from '../../../base/log.ts';
-import { durationText, sizeText } from '../../../base/text/units.ts';
+import type { LogFields } from '../../../core/base/log.ts';
+import { durationText, sizeText } from '../../../core/base/text/units.ts';
 
 /** The log fields that are shown as sentences of their own, unless the event's template uses
  * them. */

@@ -9,15 +9,15 @@
  */
 
 import { hash } from 'node:crypto';
-import { type Call, isFull, type UnaryMethod } from '../../../api/grpc/methods.ts';
-import { badRequest, failure } from '../../../api/quorate/calls.ts';
-import { errorOf } from '../../../api/quorate/methods/browsing.ts';
-import { Slices } from '../../../api/quorate/methods/slices.ts';
-import type { BaseDeps } from '../../../base/base-deps.ts';
-import type { Timer } from '../../../base/clock.ts';
+import type { BaseDeps } from '../../../core/base/base-deps.ts';
+import type { Timer } from '../../../core/base/clock.ts';
+import { encode, type Writable } from '../../../core/wire/protobuf.ts';
 import { type Query, Update } from '../../../proto/generated/quorate/console/v1/console.ts';
-import type { GrpcError } from '../../../proto/grpc/grpc-status.ts';
-import { encode, type Writable } from '../../../wire/protobuf.ts';
+import { type Call, isFull, type UnaryMethod } from '../../../service/api/grpc/methods.ts';
+import { badRequest, failure } from '../../../service/api/quorate/calls.ts';
+import { errorOf } from '../../../service/api/quorate/methods/browsing.ts';
+import { Slices } from '../../../service/api/quorate/methods/slices.ts';
+import type { GrpcError } from '../../../service/proto/grpc/grpc-status.ts';
 
 /** Most open streams, and most queries in each. */
 const readersMax = 32;

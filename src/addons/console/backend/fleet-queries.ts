@@ -6,22 +6,27 @@
  */
 
 import { hash } from 'node:crypto';
-import type { Authorizer } from '../../../api/auth/authorizer.ts';
-import { principalOf } from '../../../api/auth/guarded-calls.ts';
-import { visibleMembers, withPermissions } from '../../../api/auth/program-access.ts';
-import type { Call } from '../../../api/grpc/methods.ts';
-import { failure } from '../../../api/quorate/calls.ts';
-import { browsing, nameOf, rowsMax, type View } from '../../../api/quorate/methods/browsing.ts';
-import { Slices } from '../../../api/quorate/methods/slices.ts';
-import { utf8Text } from '../../../base/text/byte-text.ts';
-import { finderOf } from '../../../base/text/excerpts.ts';
-import { parseShardKey, shardsPrefix } from '../../../proto/client/shard-keys.ts';
+import { utf8Text } from '../../../core/base/text/byte-text.ts';
+import { finderOf } from '../../../core/base/text/excerpts.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
+import { tagsText } from '../../../core/wire/status/tags.ts';
 import type {
   NamesRequest,
   Shards_Set,
 } from '../../../proto/generated/quorate/console/v1/console.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
-import { tagsText } from '../../../wire/status/tags.ts';
+import type { Authorizer } from '../../../service/api/auth/authorizer.ts';
+import { principalOf } from '../../../service/api/auth/guarded-calls.ts';
+import { visibleMembers, withPermissions } from '../../../service/api/auth/program-access.ts';
+import type { Call } from '../../../service/api/grpc/methods.ts';
+import { failure } from '../../../service/api/quorate/calls.ts';
+import {
+  browsing,
+  nameOf,
+  rowsMax,
+  type View,
+} from '../../../service/api/quorate/methods/browsing.ts';
+import { Slices } from '../../../service/api/quorate/methods/slices.ts';
+import { parseShardKey, shardsPrefix } from '../../../service/proto/client/shard-keys.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
 import { keysIn, searchedMax } from './lease-queries.ts';
 import { withClient } from './library.ts';

@@ -5,20 +5,29 @@
  * includes a key without a lease, which holds the lock until it is deleted.
  */
 
-import { etcdQueueOf, etcdSuffixOf, type LockQueue } from '../../../api/common/lock-turn.ts';
-import { browsing, nameOf, rowsMax, type View } from '../../../api/quorate/methods/browsing.ts';
-import { queueOf } from '../../../api/quorate/methods/lock-methods.ts';
-import { Slices } from '../../../api/quorate/methods/slices.ts';
-import { unlessThrown } from '../../../base/errors.ts';
-import { byteText, fromUtf8Text, textBytes } from '../../../base/text/byte-text.ts';
-import { excerpt, finderOf } from '../../../base/text/excerpts.ts';
-import { formatLeaseId, type LeaseId, leaseIdOf64 } from '../../../model/lease-id.ts';
-import { parseShardKey } from '../../../proto/client/shard-keys.ts';
+import { unlessThrown } from '../../../core/base/errors.ts';
+import { byteText, fromUtf8Text, textBytes } from '../../../core/base/text/byte-text.ts';
+import { excerpt, finderOf } from '../../../core/base/text/excerpts.ts';
 import type {
   Leases_Lease,
   Locks_Queue,
   NamesRequest,
 } from '../../../proto/generated/quorate/console/v1/console.ts';
+import {
+  etcdQueueOf,
+  etcdSuffixOf,
+  type LockQueue,
+} from '../../../service/api/common/lock-turn.ts';
+import {
+  browsing,
+  nameOf,
+  rowsMax,
+  type View,
+} from '../../../service/api/quorate/methods/browsing.ts';
+import { queueOf } from '../../../service/api/quorate/methods/lock-methods.ts';
+import { Slices } from '../../../service/api/quorate/methods/slices.ts';
+import { formatLeaseId, type LeaseId, leaseIdOf64 } from '../../../service/model/lease-id.ts';
+import { parseShardKey } from '../../../service/proto/client/shard-keys.ts';
 import type { ConsoleMethods, QueryDeps } from './console-methods.ts';
 
 /** The most leases in one page of the list. `keysListedMax` is the most keys that are named for
@@ -150,7 +159,8 @@ async function findEtcdQueues(view: View, slices: Slices, queues: Queues): Promi
   }
 }
 
-/** Adds the queue of a key, if the key ends as etcd's clients end that of a waiter with this lease. */
+/** Adds the queue of a key, if the key ends as etcd's clients end that of a waiter with this
+ * lease. */
 function addEtcdQueue(view: View, queues: Queues, key: string, lease: LeaseId): void {
   const suffix = etcdSuffixOf(lease);
   if (!key.endsWith(suffix) || parseShardKey(key) !== null) return;

@@ -2,8 +2,8 @@
  * The console's way to the client library, in which the view of entities is written.
  */
 
-import { failure } from '../../../api/quorate/calls.ts';
-import { QuorateError } from '../../../base/errors.ts';
+import { QuorateError } from '../../../core/base/errors.ts';
+import { failure } from '../../../service/api/quorate/calls.ts';
 import type { EntityCalls } from '../../entities/library-part.ts';
 
 /** The calls of a client that the console uses. */

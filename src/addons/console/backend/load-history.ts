@@ -5,9 +5,13 @@
  * Invariant: it keeps at most `samplesMax` samples, which take less than a megabyte.
  */
 
-import { firstIndex } from '../../../base/collections/search.ts';
-import { waitingMethods } from '../../../base/metrics/activity.ts';
-import { bucketBoundsMillis, type Histogram, type Meters } from '../../../base/metrics/meters.ts';
+import { firstIndex } from '../../../core/base/collections/search.ts';
+import { waitingMethods } from '../../../core/base/metrics/activity.ts';
+import {
+  bucketBoundsMillis,
+  type Histogram,
+  type Meters,
+} from '../../../core/base/metrics/meters.ts';
 import type {
   LoadSample,
   MemberSpan,
@@ -64,7 +68,8 @@ export class LoadHistory {
   #last: Totals | null = null;
   /** When this server began to measure, monotonic milliseconds. */
   #begunAt: number | null = null;
-  /** When each member was seen first, and when it was gone, in monotonic milliseconds, by its id. */
+  /** When each member was seen first, and when it was gone, in monotonic milliseconds, by its
+   * id. */
   readonly #members = new Map<number, { name: string; from: number; to: number | null }>();
 
   constructor(meters: Meters) {

@@ -7,7 +7,7 @@
  */
 
 import { hash, randomBytes } from 'node:crypto';
-import type { Clock } from '../../../base/clock.ts';
+import type { Clock } from '../../../core/base/clock.ts';
 
 const ticketsMax = 100;
 

@@ -8,11 +8,11 @@
  * `eventsMax`. Only a flood is counted instead of listed, so that it does not push out the others.
  */
 
-import type { Clock } from '../../../base/clock.ts';
-import type { Log, LogFields } from '../../../base/log.ts';
-import type { ClusterStatus, MemberStatus } from '../../../proto/client/client-messages.ts';
+import type { Clock } from '../../../core/base/clock.ts';
+import type { Log, LogFields } from '../../../core/base/log.ts';
+import { encode } from '../../../core/wire/protobuf.ts';
 import { TimelineEvent } from '../../../proto/generated/quorate/console/v1/console.ts';
-import { encode } from '../../../wire/protobuf.ts';
+import type { ClusterStatus, MemberStatus } from '../../../service/proto/client/client-messages.ts';
 import { describeEvent } from './event-sentences.ts';
 
 /** The most events that the timeline keeps. Beyond the limit, the oldest is dropped. */
@@ -214,7 +214,8 @@ export class Timeline {
     else if (events.push(event) > eventsMax) events.shift();
   }
 
-  /** The position of the event that counts the flood to which `event` belongs; -1: there is none. */
+  /** The position of the event that counts the flood to which `event` belongs; -1: there is
+   * none. */
   #floodOf({ text, detail, time }: TimelineEvent, isOrdered: boolean): number {
     const isAlike = (one: TimelineEvent): boolean =>
       one.text === text && (!isOrdered || one.detail === detail);

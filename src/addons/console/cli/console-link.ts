@@ -2,8 +2,8 @@
  * `quorate console`: prints the link to the web console of a server.
  */
 
-import { command } from '../../../cli/common/command.ts';
-import { anyCluster, print, printJson } from '../../../cli/common/context.ts';
+import { command } from '../../../service/cli/common/command.ts';
+import { anyCluster, print, printJson } from '../../../service/cli/common/context.ts';
 
 export const consoleLink = command({
   description: 'print a link to the web console; if the cluster has a secret, the link works once',

@@ -4,8 +4,8 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { sizeText } from '../../../base/text/units.ts';
-import { isAble } from '../../../wire/status/fit-members.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
+import { isAble } from '../../../core/wire/status/fit-members.ts';
 import { type ClusterStatus, healthOf, type MemberStatus, roleOf } from './cluster-picture.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import { Answer, Card, download, Headline, Health, Opens, ReadOnlyNote, Table } from './parts.tsx';

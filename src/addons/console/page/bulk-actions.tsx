@@ -8,13 +8,13 @@
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { byteText, textBytes, utf8Text } from '../../../base/text/byte-text.ts';
-import { excerpt } from '../../../base/text/excerpts.ts';
-import { sizeText } from '../../../base/text/units.ts';
-import { leaseIdOf64 } from '../../../model/lease-id.ts';
-import { batchesOf } from '../../../proto/client/key-batches.ts';
-import { type KeyFileError, readKeyFile } from '../../../proto/client/key-file.ts';
-import { formatKeyLine } from '../../../proto/client/key-lines.ts';
+import { byteText, textBytes, utf8Text } from '../../../core/base/text/byte-text.ts';
+import { excerpt } from '../../../core/base/text/excerpts.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
+import { leaseIdOf64 } from '../../../service/model/lease-id.ts';
+import { batchesOf } from '../../../service/proto/client/key-batches.ts';
+import { type KeyFileError, readKeyFile } from '../../../service/proto/client/key-file.ts';
+import { formatKeyLine } from '../../../service/proto/client/key-lines.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import type { Selection } from './key-tree.tsx';
 import { entityWarnings, leasedText, leaseWarnings } from './lease-warnings.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { VNode } from 'preact';
-import { isAble, troubleOf } from '../../../wire/status/fit-members.ts';
+import { isAble, troubleOf } from '../../../core/wire/status/fit-members.ts';
 import type { Tone } from './parts.tsx';
 import type { Overview } from './server.ts';
 

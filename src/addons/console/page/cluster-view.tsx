@@ -3,9 +3,9 @@
  */
 
 import type { VNode } from 'preact';
-import { sizeText } from '../../../base/text/units.ts';
-import { tagsText } from '../../../wire/status/tags.ts';
-import { toleranceText } from '../../../wire/status/tolerance-text.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
+import { tagsText } from '../../../core/wire/status/tags.ts';
+import { toleranceText } from '../../../core/wire/status/tolerance-text.ts';
 import {
   ClusterPicture,
   type ClusterStatus,

@@ -5,7 +5,7 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { textBytes, utf8Text } from '../../../base/text/byte-text.ts';
+import { textBytes, utf8Text } from '../../../core/base/text/byte-text.ts';
 import { entityOf } from './entity-keys.ts';
 import { Answer } from './parts.tsx';
 import { call, type Live } from './server.ts';

@@ -3,7 +3,7 @@
  */
 
 import type { VNode } from 'preact';
-import { textBytes, utf8Text } from '../../../base/text/byte-text.ts';
+import { textBytes, utf8Text } from '../../../core/base/text/byte-text.ts';
 import { entityHref } from './entity-links.ts';
 import { EntityPanel } from './entity-panel.tsx';
 import {

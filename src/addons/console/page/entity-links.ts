@@ -2,7 +2,7 @@
  * The links to entities, and to the keys of their storage.
  */
 
-import { utf8Text } from '../../../base/text/byte-text.ts';
+import { utf8Text } from '../../../core/base/text/byte-text.ts';
 import { entitiesPrefix } from './entity-keys.ts';
 import { href } from './route.ts';
 

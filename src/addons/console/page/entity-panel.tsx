@@ -4,7 +4,7 @@
  */
 
 import type { VNode } from 'preact';
-import { utf8Text } from '../../../base/text/byte-text.ts';
+import { utf8Text } from '../../../core/base/text/byte-text.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { entityHref, storageHref } from './entity-links.ts';
 import { Answer, Badge, Facts, Now, Opens, Table, useMayWrite, Warnings } from './parts.tsx';

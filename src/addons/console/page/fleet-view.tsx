@@ -3,7 +3,7 @@
  */
 
 import type { VNode } from 'preact';
-import { textBytes, utf8Text } from '../../../base/text/byte-text.ts';
+import { textBytes, utf8Text } from '../../../core/base/text/byte-text.ts';
 import { EntitySets, EntitySetView } from './entities-view.tsx';
 import { entitiesPrefix } from './entity-keys.ts';
 import { whoOf } from './locks-view.tsx';

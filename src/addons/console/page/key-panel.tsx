@@ -4,9 +4,9 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { textBytes } from '../../../base/text/byte-text.ts';
-import { sizeText } from '../../../base/text/units.ts';
-import { formatLeaseId } from '../../../model/lease-id.ts';
+import { textBytes } from '../../../core/base/text/byte-text.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
+import { formatLeaseId } from '../../../service/model/lease-id.ts';
 import { Accordion, useOpened } from './accordion.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import { KeyDifference, KeyValue } from './decoded-value.tsx';

@@ -7,9 +7,9 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { textBytes } from '../../../base/text/byte-text.ts';
-import { finderOf } from '../../../base/text/excerpts.ts';
-import { sizeText } from '../../../base/text/units.ts';
+import { textBytes } from '../../../core/base/text/byte-text.ts';
+import { finderOf } from '../../../core/base/text/excerpts.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
 import { Answer, Button, Empty, Problem } from './parts.tsx';
 import { hrefWith } from './route.ts';
 import { type Failure, type ResponseOf, useLive } from './server.ts';

@@ -5,7 +5,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
-import { sizeText } from '../../../base/text/units.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
 import type {
   LoadGap,
   LoadSample,

@@ -3,8 +3,8 @@
  */
 
 import type { VNode } from 'preact';
-import { textBytes } from '../../../base/text/byte-text.ts';
-import { formatLeaseId, leaseIdsMeantBy } from '../../../model/lease-id.ts';
+import { textBytes } from '../../../core/base/text/byte-text.ts';
+import { formatLeaseId, leaseIdsMeantBy } from '../../../service/model/lease-id.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import {
   Answer,

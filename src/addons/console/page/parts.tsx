@@ -3,7 +3,7 @@
  */
 
 import type { ComponentChildren, ComponentProps, VNode } from 'preact';
-import { utf8Text } from '../../../base/text/byte-text.ts';
+import { utf8Text } from '../../../core/base/text/byte-text.ts';
 import type { MissingServer } from '../../../proto/generated/json/quorate/v1/quorate.ts';
 import { go, hrefWith, type Params, useRoute } from './route.ts';
 import {

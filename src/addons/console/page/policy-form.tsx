@@ -7,7 +7,7 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import { formatPolicy, parsePolicy } from '../../../cluster/membership/planner/policy.ts';
+import { formatPolicy, parsePolicy } from '../../../core/cluster/membership/planner/policy.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { useDraft } from './drafts.tsx';
 import { Answer, Button, Opens, Problem, useMayWrite, verbatim } from './parts.tsx';
@@ -141,7 +141,8 @@ export function PolicyForm(): VNode {
   );
 }
 
-/** The settings that someone else has changed since they were edited here, with their new values. */
+/** The settings that someone else has changed since they were edited here, with their new
+ * values. */
 function useOvertaken(edits: readonly Edit[]) {
   return useSettings().filter((now) => {
     const edit = edits.find(({ name }) => name === now.name);

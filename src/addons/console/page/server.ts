@@ -7,14 +7,14 @@
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
-import { byteText } from '../../../base/text/byte-text.ts';
+import { byteText } from '../../../core/base/text/byte-text.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
 import {
   ConsoleDefinition,
   type Query,
   Update,
 } from '../../../proto/generated/json/quorate/console/v1/console.ts';
 import { QuorateDefinition } from '../../../proto/generated/json/quorate/v1/quorate.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
 
 const methods = { ...QuorateDefinition.methods, ...ConsoleDefinition.methods };
 

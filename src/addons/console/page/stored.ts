@@ -5,7 +5,7 @@
  * write has left it since. No write takes a key's lease away.
  */
 
-import { textBytes } from '../../../base/text/byte-text.ts';
+import { textBytes } from '../../../core/base/text/byte-text.ts';
 import { call, type Failure, type RequestOf } from './server.ts';
 import { nounOf, shownName } from './text.ts';
 

@@ -3,10 +3,10 @@
  */
 
 import type { VNode } from 'preact';
-import { utf8Text } from '../../../base/text/byte-text.ts';
-import { excerpt } from '../../../base/text/excerpts.ts';
-import { sizeText } from '../../../base/text/units.ts';
-import { failuresSuffix } from '../../../proto/client/dead-letter-names.ts';
+import { utf8Text } from '../../../core/base/text/byte-text.ts';
+import { excerpt } from '../../../core/base/text/excerpts.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
+import { failuresSuffix } from '../../../service/proto/client/dead-letter-names.ts';
 import { Accordion, type Opened, useOpened } from './accordion.tsx';
 import { Confirm, type Run } from './confirm.tsx';
 import {

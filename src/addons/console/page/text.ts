@@ -2,8 +2,8 @@
  * Turns bytes, numbers and times into text for people. Bytes are strings with one character each.
  */
 
-import { textBytes, utf8Text } from '../../../base/text/byte-text.ts';
-import { decodeUtf8 } from '../../../base/text/utf8.ts';
+import { textBytes, utf8Text } from '../../../core/base/text/byte-text.ts';
+import { decodeUtf8 } from '../../../core/base/text/utf8.ts';
 import type { RevisionTime } from '../../../proto/generated/json/quorate/console/v1/console.ts';
 
 /** Decodes a string with one character per byte as UTF-8; null: the bytes are not valid UTF-8. */

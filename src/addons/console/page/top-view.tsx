@@ -4,9 +4,9 @@
  */
 
 import type { VNode } from 'preact';
-import { utf8Text } from '../../../base/text/byte-text.ts';
-import { excerpt } from '../../../base/text/excerpts.ts';
-import { sizeText } from '../../../base/text/units.ts';
+import { utf8Text } from '../../../core/base/text/byte-text.ts';
+import { excerpt } from '../../../core/base/text/excerpts.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import {
   Answer,

@@ -4,7 +4,7 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { byteText, textBytes, utf8Text } from '../../../base/text/byte-text.ts';
+import { byteText, textBytes, utf8Text } from '../../../core/base/text/byte-text.ts';
 import {
   type Names,
   namesOfRange,
@@ -12,7 +12,7 @@ import {
   permissionKinds,
   rangeOfNames,
   validateNames,
-} from '../../../state/commands/permission-names.ts';
+} from '../../../service/state/commands/permission-names.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { Answer, Card, Choice, Empty, Field, Headline, Opens, ReadOnlyNote } from './parts.tsx';
 import { call, type RequestOf, type ResponseOf, useLive } from './server.ts';

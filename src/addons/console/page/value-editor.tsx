@@ -7,7 +7,7 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { utf8Text } from '../../../base/text/byte-text.ts';
+import { utf8Text } from '../../../core/base/text/byte-text.ts';
 import { Confirm, type Run } from './confirm.tsx';
 import { KeyDifference } from './decoded-value.tsx';
 import { mayDiscard } from './drafts.tsx';

@@ -6,7 +6,7 @@
  */
 
 import { diffLines } from 'diff';
-import { sizeText } from '../../../base/text/units.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
 import { counted, hexOf, isText, lineEndOf, shown } from './text.ts';
 
 /** Longer values are shown without indentation and syntax colours, and hex dumps are cut off at

@@ -3,11 +3,11 @@
  * of the program's code: the library reads the keys, and asks the hosts.
  */
 
-import { kind } from '../../../cli/common/arguments.ts';
-import { command } from '../../../cli/common/command.ts';
-import { print, printJson, warn } from '../../../cli/common/context.ts';
-import { exitCodes } from '../../../cli/common/error-text.ts';
-import { table } from '../../../cli/text/table.ts';
+import { kind } from '../../../service/cli/common/arguments.ts';
+import { command } from '../../../service/cli/common/command.ts';
+import { print, printJson, warn } from '../../../service/cli/common/context.ts';
+import { exitCodes } from '../../../service/cli/common/error-text.ts';
+import { table } from '../../../service/cli/text/table.ts';
 import { viewJson } from './view-json.ts';
 import { counted, runText, viewText } from './view-text.ts';
 

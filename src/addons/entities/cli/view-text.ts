@@ -3,8 +3,8 @@
  */
 
 import { inspect } from 'node:util';
-import { printable } from '../../../base/text/one-line.ts';
-import { durationText } from '../../../base/text/units.ts';
+import { printable } from '../../../core/base/text/one-line.ts';
+import { durationText } from '../../../core/base/text/units.ts';
 import type {
   EntityActivity,
   EntityFailure,

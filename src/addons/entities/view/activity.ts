@@ -3,8 +3,8 @@
  * entity that hangs.
  */
 
-import { oneLine } from '../../../base/text/one-line.ts';
-import { durationText } from '../../../base/text/units.ts';
+import { oneLine } from '../../../core/base/text/one-line.ts';
+import { durationText } from '../../../core/base/text/units.ts';
 import type { EntityActivity, EntityRun } from '../entity-view-shapes.ts';
 import { holds } from '../hold.ts';
 import type { Run } from '../run.ts';

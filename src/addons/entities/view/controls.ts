@@ -7,8 +7,8 @@
  * suspects stay, or a repeated call could run twice, or crash one more host.
  */
 
-import type { ErrorCode } from '../../../base/errors.ts';
-import { decodeValue } from '../../../client/support/structured.ts';
+import type { ErrorCode } from '../../../core/base/errors.ts';
+import { decodeValue } from '../../../service/client/support/structured.ts';
 import type { Activation } from '../activation.ts';
 import type { Change } from '../changes.ts';
 import type { Rung } from '../entity-view-shapes.ts';

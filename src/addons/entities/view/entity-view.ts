@@ -6,7 +6,7 @@
  */
 
 import * as v from 'valibot';
-import { decodeValue } from '../../../client/support/structured.ts';
+import { decodeValue } from '../../../service/client/support/structured.ts';
 import type { EntityFailure, EntitySend, EntityTimer, EntityView } from '../entity-view-shapes.ts';
 import type { Names } from '../names.ts';
 import { askForView, assertSetExists, Hosts, type Look, shardOf } from './hosts.ts';

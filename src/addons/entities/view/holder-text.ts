@@ -2,8 +2,8 @@
  * The words by which an operator gets from a held entity to the one that holds it.
  */
 
-import { oneLine, printable } from '../../../base/text/one-line.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
+import { oneLine, printable } from '../../../core/base/text/one-line.ts';
+import { shellWord } from '../../../core/base/text/shell-word.ts';
 import type { EntityHolder } from '../entity-view-shapes.ts';
 
 /** The longest name in these words, bytes. Those of thousands of entities share one message. */

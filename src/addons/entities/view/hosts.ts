@@ -5,13 +5,13 @@
  * the next alarm, and a second `delete` would delete what was stored meanwhile.
  */
 
-import { Backoff } from '../../../base/backoff.ts';
-import { hasCode, QuorateError } from '../../../base/errors.ts';
-import type { KeyCalls } from '../../../client/calls/key-calls.ts';
-import type { ClientCore } from '../../../client/core.ts';
-import { failureError } from '../../../client/fleet/sends.ts';
-import type { CallOptions } from '../../../client/types/calls.ts';
-import { shardKeysOf } from '../../../proto/client/shard-keys.ts';
+import { Backoff } from '../../../core/base/backoff.ts';
+import { hasCode, QuorateError } from '../../../core/base/errors.ts';
+import type { KeyCalls } from '../../../service/client/calls/key-calls.ts';
+import type { ClientCore } from '../../../service/client/core.ts';
+import { failureError } from '../../../service/client/fleet/sends.ts';
+import type { CallOptions } from '../../../service/client/types/calls.ts';
+import { shardKeysOf } from '../../../service/proto/client/shard-keys.ts';
 import { shardOfKey } from '../../shards/shard-set.ts';
 import { ShardTable } from '../../shards/shard-table.ts';
 import { type Names, shardCount } from '../names.ts';

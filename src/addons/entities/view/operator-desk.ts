@@ -6,8 +6,8 @@
  */
 
 import * as v from 'valibot';
-import { QuorateError } from '../../../base/errors.ts';
-import { oneLine } from '../../../base/text/one-line.ts';
+import { QuorateError } from '../../../core/base/errors.ts';
+import { oneLine } from '../../../core/base/text/one-line.ts';
 import type { Activation } from '../activation.ts';
 import type { EntityRun } from '../entity-view-shapes.ts';
 import { holds } from '../hold.ts';

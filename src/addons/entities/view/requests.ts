@@ -6,7 +6,7 @@
  */
 
 import * as v from 'valibot';
-import type { Failure } from '../../../client/fleet/handlers.ts';
+import type { Failure } from '../../../service/client/fleet/handlers.ts';
 import type { EntityActivity, EntityFailure } from '../entity-view-shapes.ts';
 
 const ofEntity = {

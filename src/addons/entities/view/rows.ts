@@ -3,8 +3,8 @@
  * the keys of all sends of the entity's shard, which are a 256th of the set's.
  */
 
-import type { KeyCalls } from '../../../client/calls/key-calls.ts';
-import type { CallOptions } from '../../../client/types/calls.ts';
+import type { KeyCalls } from '../../../service/client/calls/key-calls.ts';
+import type { CallOptions } from '../../../service/client/types/calls.ts';
 import type { Due, Names } from '../names.ts';
 import { hasFailed } from '../sends.ts';
 

@@ -3,9 +3,9 @@
  * one page of keys for each set, and counts the rest.
  */
 
-import { namingGrant } from '../../../client/support/fleet.ts';
-import { entitiesPrefix } from '../../../model/entity-names.ts';
-import { shardsPrefix } from '../../../proto/client/shard-keys.ts';
+import { namingGrant } from '../../../service/client/support/fleet.ts';
+import { entitiesPrefix } from '../../../service/model/entity-names.ts';
+import { shardsPrefix } from '../../../service/proto/client/shard-keys.ts';
 import type { EntitySetSummary } from '../entity-view-shapes.ts';
 import { namesOf } from '../names.ts';
 import { groupsOfKeys } from './groups.ts';

@@ -3,11 +3,11 @@
  * them.
  */
 
-import { QuorateError } from '../../../base/errors.ts';
-import { kind } from '../../../cli/common/arguments.ts';
-import { command } from '../../../cli/common/command.ts';
-import { UsageError } from '../../../cli/common/error-text.ts';
-import { programVersion } from '../../../server/program-version.ts';
+import { QuorateError } from '../../../core/base/errors.ts';
+import { kind } from '../../../service/cli/common/arguments.ts';
+import { command } from '../../../service/cli/common/command.ts';
+import { UsageError } from '../../../service/cli/common/error-text.ts';
+import { programVersion } from '../../../service/server/program-version.ts';
 import { etcdVersion } from '../front/etcd-version.ts';
 
 export const etcd = command({
@@ -29,7 +29,7 @@ warning. For Quorate's other settings, use QUORATE_* variables.`,
     const { flags, warnings } = await translated(args, hasSecret).catch((error) => {
       throw error instanceof QuorateError ? new UsageError(error.message) : error;
     });
-    const { runServer } = await import('../../../server/process/run.ts');
+    const { runServer } = await import('../../../service/server/process/run.ts');
     return runServer({ ...flags, secretFile, asEtcd: true }, warnings);
   },
 });
@@ -38,7 +38,7 @@ async function translated(args: readonly string[], hasSecret: boolean) {
   const { EtcdSettings } = await import('../migrate/etcd-settings.ts');
   const { translateEtcdFlags } = await import('../migrate/etcd-flags.ts');
   const { isUnclaimed, serverNameIn } = await import(
-    '../../../server/data-directory/server-name.ts'
+    '../../../service/server/data-directory/server-name.ts'
   );
   const environment = process.env;
   const given = new EtcdSettings(args, environment);

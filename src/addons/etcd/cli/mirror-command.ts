@@ -4,14 +4,14 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { printable } from '../../../base/text/one-line.ts';
-import { kind, readName } from '../../../cli/common/arguments.ts';
-import { command } from '../../../cli/common/command.ts';
-import { warn } from '../../../cli/common/context.ts';
-import { UsageError } from '../../../cli/common/error-text.ts';
-import { withOutageNotice } from '../../../cli/common/outage-notice.ts';
-import { kindOf } from '../../../cli/common/parameters.ts';
-import { type TlsFlags, tlsOf } from '../../../cli/common/tls-flags.ts';
+import { printable } from '../../../core/base/text/one-line.ts';
+import { kind, readName } from '../../../service/cli/common/arguments.ts';
+import { command } from '../../../service/cli/common/command.ts';
+import { warn } from '../../../service/cli/common/context.ts';
+import { UsageError } from '../../../service/cli/common/error-text.ts';
+import { withOutageNotice } from '../../../service/cli/common/outage-notice.ts';
+import { kindOf } from '../../../service/cli/common/parameters.ts';
+import { type TlsFlags, tlsOf } from '../../../service/cli/common/tls-flags.ts';
 import type { SourceAddress } from '../migrate/etcd-source.ts';
 import type { MirrorState } from '../migrate/mirror.ts';
 

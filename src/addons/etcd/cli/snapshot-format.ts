@@ -2,12 +2,12 @@
  * etcd's snapshot files in `quorate snapshot`, and the flags of `etcdctl snapshot restore`.
  */
 
-import { sizeText } from '../../../base/text/units.ts';
-import type { SnapshotFormat } from '../../../cli/backup/snapshot-format.ts';
-import { defined, kind } from '../../../cli/common/arguments.ts';
-import type { Values } from '../../../cli/common/parameters.ts';
-import { counted } from '../../../cli/text/folded.ts';
-import type { RestoreArguments } from '../../../tools/backup/restore-backup.ts';
+import { sizeText } from '../../../core/base/text/units.ts';
+import type { SnapshotFormat } from '../../../service/cli/backup/snapshot-format.ts';
+import { defined, kind } from '../../../service/cli/common/arguments.ts';
+import type { Values } from '../../../service/cli/common/parameters.ts';
+import { counted } from '../../../service/cli/text/folded.ts';
+import type { RestoreArguments } from '../../../service/tools/backup/restore-backup.ts';
 import type { EtcdSummary } from '../files/etcd-file.ts';
 
 const restoreParameters = {

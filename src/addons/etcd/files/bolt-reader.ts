@@ -6,7 +6,7 @@
  */
 
 import { readSync } from 'node:fs';
-import { WireError } from '../../../base/encoding/wire-error.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
 import {
   type BoltEntry,
   formatVersion,

@@ -4,7 +4,7 @@
  * the lengths of the entries. Memory: one page for each level of the tree.
  */
 
-import { assert } from '../../../base/assert.ts';
+import { assert } from '../../../core/base/assert.ts';
 import {
   type BoltEntry,
   formatVersion,

@@ -11,10 +11,10 @@
  * numbers are big-endian, so positions sort by age.
  */
 
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import { revisionSkippedMax } from '../../../model/limits.ts';
-import type { Machine } from '../../../state/machine.ts';
-import { fixedPaths } from '../../../state/zookeeper/znode-path.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import { revisionSkippedMax } from '../../../service/model/limits.ts';
+import type { Machine } from '../../../service/state/machine.ts';
+import { fixedPaths } from '../../../service/state/zookeeper/znode-path.ts';
 
 /** The keys in etcd's bucket `meta` that hold the revisions of the last finished and the last
  * scheduled compaction. */

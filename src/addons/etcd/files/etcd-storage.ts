@@ -5,18 +5,18 @@
  */
 
 import { createHash } from 'node:crypto';
-import { joinBytes } from '../../../base/encoding/join-bytes.ts';
-import { QuorateError } from '../../../base/errors.ts';
-import { textBytes } from '../../../base/text/byte-text.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
+import { joinBytes } from '../../../core/base/encoding/join-bytes.ts';
+import { QuorateError } from '../../../core/base/errors.ts';
+import { textBytes } from '../../../core/base/text/byte-text.ts';
+import { encode } from '../../../core/wire/protobuf.ts';
 import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.ts';
 import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.ts';
-import type { StateView } from '../../../serving/api.ts';
-import type { FrozenKeys } from '../../../state/keys/frozen-keys.ts';
-import { KeyEncoder } from '../../../state/keys/key-encoder.ts';
-import type { KeyVersion } from '../../../state/keys/key-version.ts';
-import type { StateRow } from '../../../state/snapshots/state-rows.ts';
-import { encode } from '../../../wire/protobuf.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import type { StateView } from '../../../service/serving/api.ts';
+import type { FrozenKeys } from '../../../service/state/keys/frozen-keys.ts';
+import { KeyEncoder } from '../../../service/state/keys/key-encoder.ts';
+import type { KeyVersion } from '../../../service/state/keys/key-version.ts';
+import type { StateRow } from '../../../service/state/snapshots/state-rows.ts';
 import type { EtcdStorage, Steps } from '../front/etcd-context.ts';
 import { keyFields } from '../front/key-requests.ts';
 import type { BoltEntry } from './bolt-format.ts';

@@ -10,9 +10,10 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { invalidInput, type QuorateError } from '../../../base/errors.ts';
-import { tokenKeyBytes } from '../../../model/limits.ts';
+import { invalidInput, type QuorateError } from '../../../core/base/errors.ts';
+import { decode, encode } from '../../../core/wire/protobuf.ts';
 import { StoredRole, StoredUser } from '../../../proto/generated/etcdstoragepb/storage.ts';
+import { tokenKeyBytes } from '../../../service/model/limits.ts';
 import {
   type AuthState,
   authNameBytesMax,
@@ -20,9 +21,8 @@ import {
   isPasswordHash,
   isValidRange,
   permissionKeyBytesMax,
-} from '../../../state/commands/auth-commands.ts';
-import type { RowsOf } from '../../../state/snapshots/state-rows.ts';
-import { decode, encode } from '../../../wire/protobuf.ts';
+} from '../../../service/state/commands/auth-commands.ts';
+import type { RowsOf } from '../../../service/state/snapshots/state-rows.ts';
 import { etcdPermission, storedPermission } from '../front/permissions.ts';
 import type { BoltEntry } from './bolt-format.ts';
 import type { BoltReader } from './bolt-reader.ts';

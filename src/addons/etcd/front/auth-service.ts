@@ -2,16 +2,21 @@
  * etcd's Auth service. Invariant: no password enters the log, only its hash.
  */
 
-import type { Rule } from '../../../api/auth/checked-call.ts';
-import type { Handler, Handlers } from '../../../api/auth/guarded-calls.ts';
-import type { LoginResult } from '../../../api/auth/logins.ts';
-import { replyOf } from '../../../api/common/api.ts';
-import { type Call, whileOpen } from '../../../api/grpc/methods.ts';
-import { utf8Length } from '../../../base/text/utf8.ts';
-import { passwordBytesMax } from '../../../model/limits.ts';
+import { utf8Length } from '../../../core/base/text/utf8.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
 import type { AuthDefinition } from '../../../proto/generated/etcdserverpb/auth.ts';
 import type { HeaderOnly, ResponseHeader } from '../../../proto/generated/etcdserverpb/kv.ts';
-import { type GrpcError, GrpcFailure, statusCode } from '../../../proto/grpc/grpc-status.ts';
+import type { Rule } from '../../../service/api/auth/checked-call.ts';
+import type { Handler, Handlers } from '../../../service/api/auth/guarded-calls.ts';
+import type { LoginResult } from '../../../service/api/auth/logins.ts';
+import { replyOf } from '../../../service/api/common/api.ts';
+import { type Call, whileOpen } from '../../../service/api/grpc/methods.ts';
+import { passwordBytesMax } from '../../../service/model/limits.ts';
+import {
+  type GrpcError,
+  GrpcFailure,
+  statusCode,
+} from '../../../service/proto/grpc/grpc-status.ts';
 import {
   type AuthChange,
   type AuthError,
@@ -19,8 +24,7 @@ import {
   forKeys,
   isPasswordHash,
   root,
-} from '../../../state/commands/auth-commands.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
+} from '../../../service/state/commands/auth-commands.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
 import { etcd } from './etcd-errors.ts';
 import { etcdPermission, permittedRange, storedPermission } from './permissions.ts';

@@ -3,30 +3,30 @@
  * MemberPromote and MemberUpdate only change how members are listed (listed-members.ts).
  */
 
-import { type Handlers, principalOf } from '../../../api/auth/guarded-calls.ts';
-import { addressOf } from '../../../api/common/announced-members.ts';
-import { statusFor } from '../../../api/common/api.ts';
-import type { Call, ClientPath } from '../../../api/grpc/methods.ts';
 import {
   formatAddress,
   hostOf,
   isLoopbackHost,
   isWildcardHost,
   portOf,
-} from '../../../base/encoding/addresses.ts';
-import type { ErrorInfo } from '../../../base/errors.ts';
-import { utf8Length } from '../../../base/text/utf8.ts';
-import type { MemberStatus } from '../../../proto/client/client-messages.ts';
+} from '../../../core/base/encoding/addresses.ts';
+import type { ErrorInfo } from '../../../core/base/errors.ts';
+import { utf8Length } from '../../../core/base/text/utf8.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
+import { memberReference } from '../../../core/wire/status/member-reference.ts';
 import type {
   ClusterDefinition,
   Member,
   MemberListResponse,
 } from '../../../proto/generated/etcdserverpb/cluster.ts';
-import { type GrpcError, GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
-import { toChangeMembers } from '../../../state/commands/auth-commands.ts';
-import { type Listing, listingLimits } from '../../../state/commands/cluster-commands.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
-import { memberReference } from '../../../wire/status/member-reference.ts';
+import { type Handlers, principalOf } from '../../../service/api/auth/guarded-calls.ts';
+import { addressOf } from '../../../service/api/common/announced-members.ts';
+import { statusFor } from '../../../service/api/common/api.ts';
+import type { Call, ClientPath } from '../../../service/api/grpc/methods.ts';
+import type { MemberStatus } from '../../../service/proto/client/client-messages.ts';
+import { type GrpcError, GrpcFailure } from '../../../service/proto/grpc/grpc-status.ts';
+import { toChangeMembers } from '../../../service/state/commands/auth-commands.ts';
+import { type Listing, listingLimits } from '../../../service/state/commands/cluster-commands.ts';
 import type { EtcdContext } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 import { idOf, type ListedMember, listedMembers } from './listed-members.ts';

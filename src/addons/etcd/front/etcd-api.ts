@@ -4,8 +4,6 @@
  * `v3_server.go` and `v3rpc/maintenance.go`.
  */
 
-import { serviceOf } from '../../../api/auth/guarded-calls.ts';
-import type { Api, Backend } from '../../../api/common/api.ts';
 import { AuthDefinition } from '../../../proto/generated/etcdserverpb/auth.ts';
 import {
   ClusterDefinition,
@@ -15,6 +13,8 @@ import { KVDefinition, WatchDefinition } from '../../../proto/generated/etcdserv
 import { LeaseDefinition } from '../../../proto/generated/etcdserverpb/lease.ts';
 import { ElectionDefinition } from '../../../proto/generated/v3electionpb/election.ts';
 import { LockDefinition } from '../../../proto/generated/v3lockpb/lock.ts';
+import { serviceOf } from '../../../service/api/auth/guarded-calls.ts';
+import type { Api, Backend } from '../../../service/api/common/api.ts';
 import { authService } from './auth-service.ts';
 import { clusterService } from './cluster-service.ts';
 import { EtcdContext, type EtcdOptions } from './etcd-context.ts';

@@ -3,22 +3,22 @@
  * commands.
  */
 
-import type { Authorizer } from '../../../api/auth/authorizer.ts';
-import { sessionOf } from '../../../api/auth/guarded-calls.ts';
-import { type Backend, orFailWith } from '../../../api/common/api.ts';
-import type { LocalState } from '../../../api/common/local-state.ts';
-import type { ServerSession } from '../../../api/common/server-session.ts';
-import type { Call } from '../../../api/grpc/methods.ts';
-import type { Clock } from '../../../base/clock.ts';
-import type { ErrorInfo } from '../../../base/errors.ts';
-import type { StoreError } from '../../../base/store.ts';
+import type { Clock } from '../../../core/base/clock.ts';
+import type { ErrorInfo } from '../../../core/base/errors.ts';
+import type { StoreError } from '../../../core/base/store.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
 import type { ResponseHeader } from '../../../proto/generated/etcdserverpb/kv.ts';
-import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
-import type { ReplicaApi, StateView } from '../../../serving/api.ts';
-import type { UntaggedCommand } from '../../../state/commands/built-commands.ts';
-import type { Listings } from '../../../state/commands/cluster-commands.ts';
-import type { Reply } from '../../../state/commands/commands.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
+import type { Authorizer } from '../../../service/api/auth/authorizer.ts';
+import { sessionOf } from '../../../service/api/auth/guarded-calls.ts';
+import { type Backend, orFailWith } from '../../../service/api/common/api.ts';
+import type { LocalState } from '../../../service/api/common/local-state.ts';
+import type { ServerSession } from '../../../service/api/common/server-session.ts';
+import type { Call } from '../../../service/api/grpc/methods.ts';
+import { GrpcFailure } from '../../../service/proto/grpc/grpc-status.ts';
+import type { ReplicaApi, StateView } from '../../../service/serving/api.ts';
+import type { UntaggedCommand } from '../../../service/state/commands/built-commands.ts';
+import type { Listings } from '../../../service/state/commands/cluster-commands.ts';
+import type { Reply } from '../../../service/state/commands/commands.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 import { idOf, listedMembers } from './listed-members.ts';
 

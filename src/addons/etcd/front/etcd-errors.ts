@@ -3,10 +3,10 @@
  * file `rpctypes/error.go`.
  */
 
-import { inCleartext } from '../../../api/auth/logins.ts';
-import type { ErrorCode, ErrorInfo } from '../../../base/errors.ts';
-import { type GrpcError, statusCode } from '../../../proto/grpc/grpc-status.ts';
-import { tooLargeRanges } from '../../../state/keys/key-answers.ts';
+import type { ErrorCode, ErrorInfo } from '../../../core/base/errors.ts';
+import { inCleartext } from '../../../service/api/auth/logins.ts';
+import { type GrpcError, statusCode } from '../../../service/proto/grpc/grpc-status.ts';
+import { tooLargeRanges } from '../../../service/state/keys/key-answers.ts';
 
 const { invalidArgument, failedPrecondition, notFound, outOfRange, resourceExhausted } = statusCode;
 const { unavailable, unimplemented, unknown } = statusCode;

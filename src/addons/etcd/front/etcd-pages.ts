@@ -2,7 +2,7 @@
  * etcd's pages for its version and for health checks. Source: its file `etcdhttp/health.go`.
  */
 
-import { type Page, whyNotServing } from '../../../api/common/api.ts';
+import { type Page, whyNotServing } from '../../../service/api/common/api.ts';
 import type { EtcdContext } from './etcd-context.ts';
 import { etcdMinorVersion, etcdVersion } from './etcd-version.ts';
 import { alarmsOf } from './maintenance-service.ts';

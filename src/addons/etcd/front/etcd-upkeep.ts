@@ -6,15 +6,15 @@
  * Invariant: an automatic compaction leaves at least the history that the settings ask for.
  */
 
-import type { Clock, Timer } from '../../../base/clock.ts';
-import { Queue } from '../../../base/collections/queue.ts';
-import { portOf } from '../../../base/encoding/addresses.ts';
-import { keyHistorySetting } from '../../../base/limits.ts';
-import { parseDuration } from '../../../base/text/units.ts';
-import type { ReplicaApi, StateView } from '../../../serving/api.ts';
-import { type Listings, listingLimits } from '../../../state/commands/cluster-commands.ts';
-import { encodeCommand } from '../../../state/commands/command-codec.ts';
-import type { Command } from '../../../state/commands/commands.ts';
+import type { Clock, Timer } from '../../../core/base/clock.ts';
+import { Queue } from '../../../core/base/collections/queue.ts';
+import { portOf } from '../../../core/base/encoding/addresses.ts';
+import { keyHistorySetting } from '../../../core/base/limits.ts';
+import { parseDuration } from '../../../core/base/text/units.ts';
+import type { ReplicaApi, StateView } from '../../../service/serving/api.ts';
+import { type Listings, listingLimits } from '../../../service/state/commands/cluster-commands.ts';
+import { encodeCommand } from '../../../service/state/commands/command-codec.ts';
+import type { Command } from '../../../service/state/commands/commands.ts';
 import type { EtcdOptions } from './etcd-context.ts';
 import { listedMembers } from './listed-members.ts';
 

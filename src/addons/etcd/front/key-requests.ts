@@ -2,20 +2,10 @@
  * Translates requests and responses of etcd's KV service to operations of the store, and back.
  */
 
-import { assert } from '../../../base/assert.ts';
-import { compareBytes } from '../../../base/byte-order.ts';
-import { counterMax } from '../../../base/limits.ts';
-import type {
-  DeleteRangeResult,
-  KeyRange,
-  KeyResult,
-  PutResult,
-  RangeResult,
-  SortTarget,
-  KeyValue as StoredKey,
-  TxnResult,
-} from '../../../model/data.ts';
-import { leaseIdOf64 } from '../../../model/lease-id.ts';
+import { assert } from '../../../core/base/assert.ts';
+import { compareBytes } from '../../../core/base/byte-order.ts';
+import { counterMax } from '../../../core/base/limits.ts';
+import { type Writable, withEncoded } from '../../../core/wire/protobuf.ts';
 import type {
   Compare,
   DeleteRangeResponse as Deleted,
@@ -31,7 +21,18 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../../proto/generated/etcdserverpb/kv.ts';
-import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
+import type {
+  DeleteRangeResult,
+  KeyRange,
+  KeyResult,
+  PutResult,
+  RangeResult,
+  SortTarget,
+  KeyValue as StoredKey,
+  TxnResult,
+} from '../../../service/model/data.ts';
+import { leaseIdOf64 } from '../../../service/model/lease-id.ts';
+import { GrpcFailure } from '../../../service/proto/grpc/grpc-status.ts';
 import type {
   Compare as CompareOp,
   DeleteRangeOp,
@@ -40,8 +41,7 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../state/commands/key-commands.ts';
-import { type Writable, withEncoded } from '../../../wire/protobuf.ts';
+} from '../../../service/state/commands/key-commands.ts';
 import { etcdErrors } from './etcd-errors.ts';
 
 /** The range end that means "up to the last key" in Quorate's store. etcd's requests use one zero

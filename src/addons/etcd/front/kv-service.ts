@@ -2,26 +2,26 @@
  * etcd's KV service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
  */
 
-import type { Handlers } from '../../../api/auth/guarded-calls.ts';
-import { replyOf } from '../../../api/common/api.ts';
-import { whileOpen } from '../../../api/grpc/methods.ts';
-import type { TxnResult } from '../../../model/data.ts';
+import { encode } from '../../../core/wire/protobuf.ts';
 import {
   type KVDefinition,
   RangeResponse,
   type TxnRequest,
 } from '../../../proto/generated/etcdserverpb/kv.ts';
-import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
-import type { KeysRead } from '../../../serving/api.ts';
-import { action, toWrite } from '../../../state/commands/auth-commands.ts';
-import { needOf } from '../../../state/commands/built-commands.ts';
+import type { Handlers } from '../../../service/api/auth/guarded-calls.ts';
+import { replyOf } from '../../../service/api/common/api.ts';
+import { whileOpen } from '../../../service/api/grpc/methods.ts';
+import type { TxnResult } from '../../../service/model/data.ts';
+import { GrpcFailure } from '../../../service/proto/grpc/grpc-status.ts';
+import type { KeysRead } from '../../../service/serving/api.ts';
+import { action, toWrite } from '../../../service/state/commands/auth-commands.ts';
+import { needOf } from '../../../service/state/commands/built-commands.ts';
 import {
   encodedAs,
   isReadOnly,
   type KeyOp,
   type RangeOp,
-} from '../../../state/commands/key-commands.ts';
-import { encode } from '../../../wire/protobuf.ts';
+} from '../../../service/state/commands/key-commands.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
 import { etcdErrors } from './etcd-errors.ts';
 import {

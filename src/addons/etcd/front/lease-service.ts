@@ -2,27 +2,32 @@
  * etcd's Lease service. etcd's times are in seconds, and Quorate's in milliseconds.
  */
 
-import type { Handlers } from '../../../api/auth/guarded-calls.ts';
-import { replyOf } from '../../../api/common/api.ts';
-import { type Call, type MessageReceiver, noMemory, whileOpen } from '../../../api/grpc/methods.ts';
-import type { ErrorInfo } from '../../../base/errors.ts';
-import { textBytes } from '../../../base/text/byte-text.ts';
-import { type LeaseId, leaseIdOf64 } from '../../../model/lease-id.ts';
-import { leaseTtlMillisMax } from '../../../model/limits.ts';
-import type { LeaseStatus } from '../../../proto/client/client-messages.ts';
+import type { ErrorInfo } from '../../../core/base/errors.ts';
+import { textBytes } from '../../../core/base/text/byte-text.ts';
+import { encode } from '../../../core/wire/protobuf.ts';
 import {
   type LeaseDefinition,
   type LeaseKeepAliveResponse,
   type LeaseRequest,
   LeaseTimeToLiveResponse,
 } from '../../../proto/generated/etcdserverpb/lease.ts';
-import { GrpcFailure } from '../../../proto/grpc/grpc-status.ts';
-import type { Outcome } from '../../../serving/api.ts';
-import { type Need, toUseLease } from '../../../state/commands/auth-commands.ts';
-import { keyAfter, wholeRange } from '../../../state/commands/built-commands.ts';
-import type { Reply } from '../../../state/commands/commands.ts';
-import type { RangeOp } from '../../../state/commands/key-commands.ts';
-import { encode } from '../../../wire/protobuf.ts';
+import type { Handlers } from '../../../service/api/auth/guarded-calls.ts';
+import { replyOf } from '../../../service/api/common/api.ts';
+import {
+  type Call,
+  type MessageReceiver,
+  noMemory,
+  whileOpen,
+} from '../../../service/api/grpc/methods.ts';
+import { type LeaseId, leaseIdOf64 } from '../../../service/model/lease-id.ts';
+import { leaseTtlMillisMax } from '../../../service/model/limits.ts';
+import type { LeaseStatus } from '../../../service/proto/client/client-messages.ts';
+import { GrpcFailure } from '../../../service/proto/grpc/grpc-status.ts';
+import type { Outcome } from '../../../service/serving/api.ts';
+import { type Need, toUseLease } from '../../../service/state/commands/auth-commands.ts';
+import { keyAfter, wholeRange } from '../../../service/state/commands/built-commands.ts';
+import type { Reply } from '../../../service/state/commands/commands.ts';
+import type { RangeOp } from '../../../service/state/commands/key-commands.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 import type { LongRanges } from './long-ranges.ts';

@@ -5,10 +5,10 @@
  * id (docs/adr/0025).
  */
 
-import { isAt } from '../../../api/common/announced-members.ts';
-import type { MemberStatus } from '../../../proto/client/client-messages.ts';
-import type { ReplicaApi } from '../../../serving/api.ts';
-import type { Listing } from '../../../state/commands/cluster-commands.ts';
+import { isAt } from '../../../service/api/common/announced-members.ts';
+import type { MemberStatus } from '../../../service/proto/client/client-messages.ts';
+import type { ReplicaApi } from '../../../service/serving/api.ts';
+import type { Listing } from '../../../service/state/commands/cluster-commands.ts';
 
 /** A member and its listing: the id and the URLs under which etcd's clients see the member. */
 export interface ListedMember {

@@ -6,16 +6,11 @@
  * same queue. Source: its files `mutex.go`, `election.go` and `key.go`.
  */
 
-import { checkWhileWaiting, type Handlers } from '../../../api/auth/guarded-calls.ts';
-import { replyOf } from '../../../api/common/api.ts';
-import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../../../api/common/lock-turn.ts';
-import { type Leader, observeLeader, readLeader } from '../../../api/common/queue-leader.ts';
-import type { Call } from '../../../api/grpc/methods.ts';
-import type { Timer } from '../../../base/clock.ts';
-import { joinBytes } from '../../../base/encoding/join-bytes.ts';
-import { errorTable } from '../../../base/errors.ts';
-import { utf8Bytes } from '../../../base/text/utf8.ts';
-import { type LeaseId, leaseIdOf64 } from '../../../model/lease-id.ts';
+import type { Timer } from '../../../core/base/clock.ts';
+import { joinBytes } from '../../../core/base/encoding/join-bytes.ts';
+import { errorTable } from '../../../core/base/errors.ts';
+import { utf8Bytes } from '../../../core/base/text/utf8.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
 import type {
   ElectionDefinition,
   LeaderKey,
@@ -23,11 +18,24 @@ import type {
   ResignRequest,
 } from '../../../proto/generated/v3electionpb/election.ts';
 import type { LockDefinition, LockRequest } from '../../../proto/generated/v3lockpb/lock.ts';
-import { type GrpcError, GrpcFailure, statusCode } from '../../../proto/grpc/grpc-status.ts';
-import { type Need, toRead, toWrite } from '../../../state/commands/auth-commands.ts';
-import { fenced, type UntaggedCommand } from '../../../state/commands/built-commands.ts';
-import type { Reply } from '../../../state/commands/commands.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
+import { checkWhileWaiting, type Handlers } from '../../../service/api/auth/guarded-calls.ts';
+import { replyOf } from '../../../service/api/common/api.ts';
+import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../../../service/api/common/lock-turn.ts';
+import {
+  type Leader,
+  observeLeader,
+  readLeader,
+} from '../../../service/api/common/queue-leader.ts';
+import type { Call } from '../../../service/api/grpc/methods.ts';
+import { type LeaseId, leaseIdOf64 } from '../../../service/model/lease-id.ts';
+import {
+  type GrpcError,
+  GrpcFailure,
+  statusCode,
+} from '../../../service/proto/grpc/grpc-status.ts';
+import { type Need, toRead, toWrite } from '../../../service/state/commands/auth-commands.ts';
+import { fenced, type UntaggedCommand } from '../../../service/state/commands/built-commands.ts';
+import type { Reply } from '../../../service/state/commands/commands.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 import { keyValue } from './key-requests.ts';

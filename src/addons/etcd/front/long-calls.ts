@@ -5,10 +5,10 @@
  * Invariant: each frozen state is released, also if the client leaves or stops reading.
  */
 
-import { type Call, isFull } from '../../../api/grpc/methods.ts';
-import type { Clock, Timer } from '../../../base/clock.ts';
-import { QuorateError } from '../../../base/errors.ts';
-import { Lane } from '../../../base/scheduler.ts';
+import type { Clock, Timer } from '../../../core/base/clock.ts';
+import { QuorateError } from '../../../core/base/errors.ts';
+import { Lane } from '../../../core/base/scheduler.ts';
+import { type Call, isFull } from '../../../service/api/grpc/methods.ts';
 import type { Steps } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 

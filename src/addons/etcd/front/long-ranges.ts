@@ -9,21 +9,21 @@
  * begin at once, they exceed the memory limit for clients by at most one page.
  */
 
-import { replyOf } from '../../../api/common/api.ts';
-import type { Call } from '../../../api/grpc/methods.ts';
-import type { Timer } from '../../../base/clock.ts';
-import { Queue } from '../../../base/collections/queue.ts';
-import { Semaphore } from '../../../base/semaphore.ts';
-import { mebibyte } from '../../../base/text/units.ts';
-import type { RangeResult } from '../../../model/data.ts';
-import { keyAnswerBytesMax, keysAnsweredMax } from '../../../model/limits.ts';
+import type { Timer } from '../../../core/base/clock.ts';
+import { Queue } from '../../../core/base/collections/queue.ts';
+import { Semaphore } from '../../../core/base/semaphore.ts';
+import { mebibyte } from '../../../core/base/text/units.ts';
+import { embedded, encode, type Writable, withEncoded } from '../../../core/wire/protobuf.ts';
 import {
   RangeResponse,
   type RangeStreamResponse,
 } from '../../../proto/generated/etcdserverpb/kv.ts';
-import { restOf } from '../../../state/commands/built-commands.ts';
-import type { RangeOp } from '../../../state/commands/key-commands.ts';
-import { embedded, encode, type Writable, withEncoded } from '../../../wire/protobuf.ts';
+import { replyOf } from '../../../service/api/common/api.ts';
+import type { Call } from '../../../service/api/grpc/methods.ts';
+import type { RangeResult } from '../../../service/model/data.ts';
+import { keyAnswerBytesMax, keysAnsweredMax } from '../../../service/model/limits.ts';
+import { restOf } from '../../../service/state/commands/built-commands.ts';
+import type { RangeOp } from '../../../service/state/commands/key-commands.ts';
 import type { EtcdContext } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 import { keysResponse } from './key-requests.ts';

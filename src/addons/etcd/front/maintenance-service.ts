@@ -3,9 +3,8 @@
  * Downgrade.
  */
 
-import { type Handlers, principalOf } from '../../../api/auth/guarded-calls.ts';
-import { replyOf } from '../../../api/common/api.ts';
-import type { Call } from '../../../api/grpc/methods.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
+import { memberReference } from '../../../core/wire/status/member-reference.ts';
 import type {
   AlarmRequest,
   AlarmResponse,
@@ -14,17 +13,18 @@ import type {
   SnapshotResponse,
   StatusResponse,
 } from '../../../proto/generated/etcdserverpb/cluster.ts';
-import { GrpcFailure, statusCode } from '../../../proto/grpc/grpc-status.ts';
+import { type Handlers, principalOf } from '../../../service/api/auth/guarded-calls.ts';
+import { replyOf } from '../../../service/api/common/api.ts';
+import type { Call } from '../../../service/api/grpc/methods.ts';
+import { GrpcFailure, statusCode } from '../../../service/proto/grpc/grpc-status.ts';
 import {
   action,
   type Need,
   toChangeMembers,
   toRead,
   toWrite,
-} from '../../../state/commands/auth-commands.ts';
-import type { Alarm } from '../../../state/commands/cluster-commands.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
-import { memberReference } from '../../../wire/status/member-reference.ts';
+} from '../../../service/state/commands/auth-commands.ts';
+import type { Alarm } from '../../../service/state/commands/cluster-commands.ts';
 import { leftOutOf } from '../files/etcd-file.ts';
 import { isLearner, memberWith } from './cluster-service.ts';
 import { type EtcdContext, orFail } from './etcd-context.ts';

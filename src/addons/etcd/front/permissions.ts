@@ -2,9 +2,9 @@
  * Translates etcd's permissions to the permissions of Quorate's state machine, and back.
  */
 
-import type { KeyRange } from '../../../model/data.ts';
 import type { Permission } from '../../../proto/generated/etcdserverpb/auth.ts';
-import type { Permission as StoredPermission } from '../../../state/commands/auth-commands.ts';
+import type { KeyRange } from '../../../service/model/data.ts';
+import type { Permission as StoredPermission } from '../../../service/state/commands/auth-commands.ts';
 
 const accesses = ['read', 'write', 'readWrite'] as const;
 

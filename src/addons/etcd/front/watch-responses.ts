@@ -8,11 +8,11 @@
  * etcd's file `client/v3/watch.go`.
  */
 
-import type { Call } from '../../../api/grpc/methods.ts';
-import type { Clock } from '../../../base/clock.ts';
-import { TurnBatcher } from '../../../base/turn-batcher.ts';
+import type { Clock } from '../../../core/base/clock.ts';
+import { TurnBatcher } from '../../../core/base/turn-batcher.ts';
+import type { Writable } from '../../../core/wire/protobuf.ts';
 import type { Event, WatchResponse } from '../../../proto/generated/etcdserverpb/kv.ts';
-import type { Writable } from '../../../wire/protobuf.ts';
+import type { Call } from '../../../service/api/grpc/methods.ts';
 
 type Response = Writable<WatchResponse>;
 

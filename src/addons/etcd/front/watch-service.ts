@@ -8,12 +8,9 @@
  * `v3rpc/watch.go`.
  */
 
-import { denialOf, type Handlers, principalOf } from '../../../api/auth/guarded-calls.ts';
-import { type Call, isFull, type MessageReceiver } from '../../../api/grpc/methods.ts';
-import type { Timer } from '../../../base/clock.ts';
-import type { ErrorInfo } from '../../../base/errors.ts';
-import type { KeyRange } from '../../../model/data.ts';
-import { type WatchRow, watchedBytes } from '../../../proto/client/client-messages.ts';
+import type { Timer } from '../../../core/base/clock.ts';
+import type { ErrorInfo } from '../../../core/base/errors.ts';
+import { encode, type Writable, withEncoded } from '../../../core/wire/protobuf.ts';
 import {
   type Event,
   type WatchCreateRequest,
@@ -21,10 +18,13 @@ import {
   type WatchRequest,
   WatchResponse,
 } from '../../../proto/generated/etcdserverpb/kv.ts';
-import type { GrpcError } from '../../../proto/grpc/grpc-status.ts';
-import type { ClientWatches, WatchListener } from '../../../serving/api.ts';
-import { type Need, toRead } from '../../../state/commands/auth-commands.ts';
-import { encode, type Writable, withEncoded } from '../../../wire/protobuf.ts';
+import { denialOf, type Handlers, principalOf } from '../../../service/api/auth/guarded-calls.ts';
+import { type Call, isFull, type MessageReceiver } from '../../../service/api/grpc/methods.ts';
+import type { KeyRange } from '../../../service/model/data.ts';
+import { type WatchRow, watchedBytes } from '../../../service/proto/client/client-messages.ts';
+import type { GrpcError } from '../../../service/proto/grpc/grpc-status.ts';
+import type { ClientWatches, WatchListener } from '../../../service/serving/api.ts';
+import { type Need, toRead } from '../../../service/state/commands/auth-commands.ts';
 import type { EtcdContext } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 import { counter, keyRange, keyValue } from './key-requests.ts';

@@ -8,21 +8,21 @@
  * limits too writes nothing (state/keys/key-answers.ts).
  */
 
-import { replyOf } from '../../../api/common/api.ts';
-import { type Call, noMemory, replyDropped } from '../../../api/grpc/methods.ts';
-import { Semaphore } from '../../../base/semaphore.ts';
-import type { KeyResult, RangeResult, TxnResult } from '../../../model/data.ts';
-import { keyAnswerBytesMax } from '../../../model/limits.ts';
-import type { GrpcError } from '../../../proto/grpc/grpc-status.ts';
-import { keyCountOf } from '../../../state/commands/built-commands.ts';
-import type { Reply } from '../../../state/commands/commands.ts';
+import { Semaphore } from '../../../core/base/semaphore.ts';
+import { replyOf } from '../../../service/api/common/api.ts';
+import { type Call, noMemory, replyDropped } from '../../../service/api/grpc/methods.ts';
+import type { KeyResult, RangeResult, TxnResult } from '../../../service/model/data.ts';
+import { keyAnswerBytesMax } from '../../../service/model/limits.ts';
+import type { GrpcError } from '../../../service/proto/grpc/grpc-status.ts';
+import { keyCountOf } from '../../../service/state/commands/built-commands.ts';
+import type { Reply } from '../../../service/state/commands/commands.ts';
 import {
   isReadOnly,
   type KeyOp,
   leavesOf,
   type RangeOp,
   type TxnOp,
-} from '../../../state/commands/key-commands.ts';
+} from '../../../service/state/commands/key-commands.ts';
 import type { EtcdContext } from './etcd-context.ts';
 import { etcdError, etcdErrors } from './etcd-errors.ts';
 

@@ -10,13 +10,13 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { assert } from '../../../base/assert.ts';
-import type { Scan, Store, StoreView } from '../../../base/store.ts';
-import { byteAt } from '../../../base/text/byte-text.ts';
-import { mebibyte } from '../../../base/text/units.ts';
-import { Rows } from '../../../state/rows/rows.ts';
-import { table } from '../../../state/rows/tables.ts';
-import { writeImported } from '../../../tools/import-rows.ts';
+import { assert } from '../../../core/base/assert.ts';
+import type { Scan, Store, StoreView } from '../../../core/base/store.ts';
+import { byteAt } from '../../../core/base/text/byte-text.ts';
+import { mebibyte } from '../../../core/base/text/units.ts';
+import { Rows } from '../../../service/state/rows/rows.ts';
+import { table } from '../../../service/state/rows/tables.ts';
+import { writeImported } from '../../../service/tools/import-rows.ts';
 import { RowBuffer } from './row-buffer.ts';
 
 /** The usual size of one write to the store, bytes. The import waits for the last write, during

@@ -7,9 +7,9 @@
  */
 
 import { hash } from 'node:crypto';
-import { hostOf, isLoopbackHost, isWildcardHost } from '../../../base/encoding/addresses.ts';
-import { invalidInput, QuorateError } from '../../../base/errors.ts';
-import type { RawConfig } from '../../../server/settings/config.ts';
+import { hostOf, isLoopbackHost, isWildcardHost } from '../../../core/base/encoding/addresses.ts';
+import { invalidInput, QuorateError } from '../../../core/base/errors.ts';
+import type { RawConfig } from '../../../service/server/settings/config.ts';
 import { type Environment, type EtcdSettings, itemsOf, urlOf } from './etcd-settings.ts';
 
 /** What is known of a start besides etcd's settings. */

@@ -5,8 +5,8 @@
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { type Reported, withSavedState } from '../../../tools/backup/backup.ts';
-import { saveFile } from '../../../tools/backup/save-file.ts';
+import { type Reported, withSavedState } from '../../../service/tools/backup/backup.ts';
+import { saveFile } from '../../../service/tools/backup/save-file.ts';
 import { type EtcdSummary, etcdSummary, leftOutOf } from '../files/etcd-file.ts';
 import { etcdStorage } from '../files/etcd-storage.ts';
 

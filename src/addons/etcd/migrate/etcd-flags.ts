@@ -9,12 +9,12 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.ts';
-import { invalidInput } from '../../../base/errors.ts';
-import { commandBytesMax } from '../../../base/limits.ts';
-import { oneLine } from '../../../base/text/one-line.ts';
-import { txnOpsMax } from '../../../model/limits.ts';
-import type { RawConfig } from '../../../server/settings/config.ts';
+import { hostOf, isLoopbackHost } from '../../../core/base/encoding/addresses.ts';
+import { invalidInput } from '../../../core/base/errors.ts';
+import { commandBytesMax } from '../../../core/base/limits.ts';
+import { oneLine } from '../../../core/base/text/one-line.ts';
+import { txnOpsMax } from '../../../service/model/limits.ts';
+import type { RawConfig } from '../../../service/server/settings/config.ts';
 import { clusterFlags, type EtcdStart, listenAddressOf, urlsOf } from './etcd-cluster-flags.ts';
 import { type EtcdSettings, itemsOf, millisOf } from './etcd-settings.ts';
 

@@ -3,16 +3,16 @@
  */
 
 import { tmpdir } from 'node:os';
-import { invalidInput } from '../../../base/errors.ts';
-import type { Store } from '../../../base/store.ts';
-import type { Reported } from '../../../tools/backup/backup.ts';
+import { invalidInput } from '../../../core/base/errors.ts';
+import type { Store } from '../../../core/base/store.ts';
+import type { Reported } from '../../../service/tools/backup/backup.ts';
 import {
   type RestoreArguments,
   type RestoredCluster,
   restoreFrom,
   type Source,
-} from '../../../tools/backup/restore-backup.ts';
-import { withTemporaryStore } from '../../../tools/temporary-store.ts';
+} from '../../../service/tools/backup/restore-backup.ts';
+import { withTemporaryStore } from '../../../service/tools/temporary-store.ts';
 import type { EtcdSummary } from '../files/etcd-file.ts';
 import { BulkRows } from './bulk-rows.ts';
 import { importEtcd } from './etcd-import.ts';

@@ -5,9 +5,9 @@
  */
 
 import { createRequire } from 'node:module';
-import { invalidInput } from '../../../base/errors.ts';
-import { parseDuration, parseSize } from '../../../base/text/units.ts';
-import { readSmallFile, smallFileBytesMax } from '../../../transport/network/small-file.ts';
+import { invalidInput } from '../../../core/base/errors.ts';
+import { parseDuration, parseSize } from '../../../core/base/text/units.ts';
+import { readSmallFile, smallFileBytesMax } from '../../../core/transport/network/small-file.ts';
 
 /** Environment variables by name. */
 export type Environment = Readonly<Record<string, string | undefined>>;

@@ -7,18 +7,18 @@
 
 import { once } from 'node:events';
 import * as http2 from 'node:http2';
-import { allowsCleartext, cleartextError } from '../../../client/cleartext.ts';
-import { type LeaseId, leaseIdOf64 } from '../../../model/lease-id.ts';
+import { staysOnThisHost } from '../../../core/transport/network/socket-path.ts';
+import { readableMessage } from '../../../core/transport/network/tls-errors.ts';
+import { decode, encode, type MessageType, type Writable } from '../../../core/wire/protobuf.ts';
 import {
   AuthenticateRequest,
   AuthenticateResponse,
 } from '../../../proto/generated/etcdserverpb/auth.ts';
 import * as kv from '../../../proto/generated/etcdserverpb/kv.ts';
 import * as lease from '../../../proto/generated/etcdserverpb/lease.ts';
-import { MessageSplitter, prefixOf } from '../../../proto/grpc/message-splitter.ts';
-import { staysOnThisHost } from '../../../transport/network/socket-path.ts';
-import { readableMessage } from '../../../transport/network/tls-errors.ts';
-import { decode, encode, type MessageType, type Writable } from '../../../wire/protobuf.ts';
+import { allowsCleartext, cleartextError } from '../../../service/client/cleartext.ts';
+import { type LeaseId, leaseIdOf64 } from '../../../service/model/lease-id.ts';
+import { MessageSplitter, prefixOf } from '../../../service/proto/grpc/message-splitter.ts';
 
 /** The time limit of a call to etcd, milliseconds. etcd itself gives up after about 7 s, but a
  * large page of keys takes longer. */

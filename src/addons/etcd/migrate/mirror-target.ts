@@ -7,14 +7,14 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { CommandError, hasCode } from '../../../base/errors.ts';
-import { commandBytesMax } from '../../../base/limits.ts';
-import { byteText } from '../../../base/text/byte-text.ts';
-import { printable } from '../../../base/text/one-line.ts';
-import type { Client } from '../../../client/client.ts';
-import type { KeyAction } from '../../../client/types/key-shapes.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import { keyBytesMax, leasesPerCommandMax } from '../../../model/limits.ts';
+import { CommandError, hasCode } from '../../../core/base/errors.ts';
+import { commandBytesMax } from '../../../core/base/limits.ts';
+import { byteText } from '../../../core/base/text/byte-text.ts';
+import { printable } from '../../../core/base/text/one-line.ts';
+import type { Client } from '../../../service/client/client.ts';
+import type { KeyAction } from '../../../service/client/types/key-shapes.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import { keyBytesMax, leasesPerCommandMax } from '../../../service/model/limits.ts';
 import type { SourceKey } from './etcd-source.ts';
 
 /** The maximum number of changes in one transaction, and of leases that are granted at once. */

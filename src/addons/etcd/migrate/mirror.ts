@@ -8,8 +8,8 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { CommandError } from '../../../base/errors.ts';
-import type { Client } from '../../../client/client.ts';
+import { CommandError } from '../../../core/base/errors.ts';
+import type { Client } from '../../../service/client/client.ts';
 import {
   EtcdSource,
   firstKey,

@@ -7,9 +7,9 @@
  * Invariant: the hash table points to the last change of each key, and is at most half full.
  */
 
-import { PackedRows } from '../../../base/encoding/packed-rows.ts';
-import { byteAt } from '../../../base/text/byte-text.ts';
-import { wordAt } from '../../../storage/store/record-cursor.ts';
+import { PackedRows } from '../../../core/base/encoding/packed-rows.ts';
+import { byteAt } from '../../../core/base/text/byte-text.ts';
+import { wordAt } from '../../../core/storage/store/record-cursor.ts';
 import { sortByKeys } from './sort-by-keys.ts';
 
 /** How far before the key of a packed row the lengths of its key and of its value are, bytes. */

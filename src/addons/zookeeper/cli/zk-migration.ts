@@ -3,16 +3,16 @@
  */
 
 import { tmpdir } from 'node:os';
-import type { Store } from '../../../base/store.ts';
-import { printable } from '../../../base/text/one-line.ts';
-import { startLines, warnOfClock } from '../../../cli/backup/restored-text.ts';
-import { saverOf } from '../../../cli/backup/saving.ts';
-import { kind } from '../../../cli/common/arguments.ts';
-import { command } from '../../../cli/common/command.ts';
-import { print, printJson } from '../../../cli/common/context.ts';
-import { withProgress } from '../../../cli/common/progress.ts';
-import { counted } from '../../../cli/text/folded.ts';
-import { formatZooKeeperId } from '../../../model/lease-id.ts';
+import type { Store } from '../../../core/base/store.ts';
+import { printable } from '../../../core/base/text/one-line.ts';
+import { startLines, warnOfClock } from '../../../service/cli/backup/restored-text.ts';
+import { saverOf } from '../../../service/cli/backup/saving.ts';
+import { kind } from '../../../service/cli/common/arguments.ts';
+import { command } from '../../../service/cli/common/command.ts';
+import { print, printJson } from '../../../service/cli/common/context.ts';
+import { withProgress } from '../../../service/cli/common/progress.ts';
+import { counted } from '../../../service/cli/text/folded.ts';
+import { formatZooKeeperId } from '../../../service/model/lease-id.ts';
 import type { ZooKeeperSummary } from '../migrate/zookeeper-files.ts';
 
 /** The command `zk import`: creates the data directory of a new cluster from ZooKeeper's data. */
@@ -30,9 +30,9 @@ export const importZnodes = command({
   examples: ['zk import /var/lib/zookeeper'],
   async run({ dataDir: directory, ...flags }, { json }) {
     const { importZooKeeper } = await import('../migrate/zookeeper-import.ts');
-    const { restoreFrom } = await import('../../../tools/backup/restore-backup.ts');
-    const { ImportRows } = await import('../../../tools/import-rows.ts');
-    const { withStoreIn } = await import('../../../tools/temporary-store.ts');
+    const { restoreFrom } = await import('../../../service/tools/backup/restore-backup.ts');
+    const { ImportRows } = await import('../../../service/tools/import-rows.ts');
+    const { withStoreIn } = await import('../../../service/tools/temporary-store.ts');
     const read = async (store: Store) => {
       const rows = new ImportRows(store);
       const { summary: from, machine } = await importZooKeeper({ ...flags, directory }, rows);

@@ -4,10 +4,10 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { CommandError } from '../../../base/errors.ts';
-import { printable } from '../../../base/text/one-line.ts';
-import { kind, readName, readWhole } from '../../../cli/common/arguments.ts';
-import { command } from '../../../cli/common/command.ts';
+import { CommandError } from '../../../core/base/errors.ts';
+import { printable } from '../../../core/base/text/one-line.ts';
+import { kind, readName, readWhole } from '../../../service/cli/common/arguments.ts';
+import { command } from '../../../service/cli/common/command.ts';
 import {
   type CommandContext,
   checkedTargets,
@@ -15,14 +15,14 @@ import {
   printJson,
   targetsOf,
   timeLimitOf,
-} from '../../../cli/common/context.ts';
-import { UsageError } from '../../../cli/common/error-text.ts';
-import { kindOf } from '../../../cli/common/parameters.ts';
-import { type TlsFlags, tlsOf } from '../../../cli/common/tls-flags.ts';
-import { counted } from '../../../cli/text/folded.ts';
-import { dataOptions, givenData } from '../../../cli/text/input.ts';
-import { jsonBytes } from '../../../cli/text/printable.ts';
-import { formatZooKeeperId } from '../../../model/lease-id.ts';
+} from '../../../service/cli/common/context.ts';
+import { UsageError } from '../../../service/cli/common/error-text.ts';
+import { kindOf } from '../../../service/cli/common/parameters.ts';
+import { type TlsFlags, tlsOf } from '../../../service/cli/common/tls-flags.ts';
+import { counted } from '../../../service/cli/text/folded.ts';
+import { dataOptions, givenData } from '../../../service/cli/text/input.ts';
+import { jsonBytes } from '../../../service/cli/text/printable.ts';
+import { formatZooKeeperId } from '../../../service/model/lease-id.ts';
 import { ZnodeError } from '../migrate/znode-error.ts';
 import type { ZooKeeperClient } from '../migrate/zookeeper-client.ts';
 import { exportZnodes, importZnodes } from './zk-migration.ts';
@@ -174,8 +174,8 @@ async function withSession<T>(
   if (ownOptions.clusterId !== undefined) {
     throw new UsageError("ZooKeeper's protocol has no cluster id: omit --cluster-id");
   }
-  const { loginOf } = await import('../../../cli/common/login.ts');
-  const { unlessAborted } = await import('../../../cli/common/interruptible.ts');
+  const { loginOf } = await import('../../../service/cli/common/login.ts');
+  const { unlessAborted } = await import('../../../service/cli/common/interruptible.ts');
   const { ZooKeeperClient } = await import('../migrate/zookeeper-client.ts');
   const tls = await tlsOf(flags);
   // Only an explicit --user logs in, not QUORATE_USER or the shell's user: without TLS, ZooKeeper's

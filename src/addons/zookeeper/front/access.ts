@@ -8,22 +8,22 @@
  * password of that user.
  */
 
-import { znodeTarget } from '../../../api/auth/audit.ts';
-import { type Authorizer, Principal } from '../../../api/auth/authorizer.ts';
-import type { OpenWatches } from '../../../api/auth/user-limits.ts';
-import type { ErrorInfo } from '../../../base/errors.ts';
-import { decodeUtf8 } from '../../../base/text/utf8.ts';
+import type { ErrorInfo } from '../../../core/base/errors.ts';
+import { decodeUtf8 } from '../../../core/base/text/utf8.ts';
+import type { ZooKeeperPath } from '../../../core/transport/port/client-path.ts';
+import { znodeTarget } from '../../../service/api/auth/audit.ts';
+import { type Authorizer, Principal } from '../../../service/api/auth/authorizer.ts';
+import type { OpenWatches } from '../../../service/api/auth/user-limits.ts';
 import {
   anonymous,
   type Caller,
   named,
   toRead,
   toWrite,
-} from '../../../state/commands/auth-commands.ts';
-import type { ZnodeRequest } from '../../../state/zookeeper/znode-commands.ts';
-import { needOf } from '../../../state/zookeeper/znode-ops.ts';
-import { configPath } from '../../../state/zookeeper/znode-path.ts';
-import type { ZooKeeperPath } from '../../../transport/port/client-path.ts';
+} from '../../../service/state/commands/auth-commands.ts';
+import type { ZnodeRequest } from '../../../service/state/zookeeper/znode-commands.ts';
+import { needOf } from '../../../service/state/zookeeper/znode-ops.ts';
+import { configPath } from '../../../service/state/zookeeper/znode-path.ts';
 import type { Proof, Read, Write } from './requests.ts';
 
 /** The operations that a client may send before a required login. `setWatches` is among them,

@@ -5,12 +5,12 @@
  * Invariant: a large request is read only after a login, and when its memory is reserved.
  */
 
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
 import {
   type Account,
   Reservation,
   smallMessageBytes,
-} from '../../../api/admission/client-memory.ts';
-import { WireError } from '../../../base/encoding/wire-error.ts';
+} from '../../../service/api/admission/client-memory.ts';
 import type { ZooKeeperAccess } from './access.ts';
 import type { JuteReader } from './jute.ts';
 import { opCode } from './requests.ts';

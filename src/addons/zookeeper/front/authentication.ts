@@ -4,10 +4,10 @@
  * of Apache ZooKeeper; RFC 2831.
  */
 
-import type { Principal } from '../../../api/auth/authorizer.ts';
-import { byteText, textBytes } from '../../../base/text/byte-text.ts';
-import { decodeUtf8, utf8Bytes } from '../../../base/text/utf8.ts';
-import { type Identity, zkError } from '../../../state/zookeeper/znode-commands.ts';
+import { byteText, textBytes } from '../../../core/base/text/byte-text.ts';
+import { decodeUtf8, utf8Bytes } from '../../../core/base/text/utf8.ts';
+import type { Principal } from '../../../service/api/auth/authorizer.ts';
+import { type Identity, zkError } from '../../../service/state/zookeeper/znode-commands.ts';
 import { opCode, type Proof, type Read, type Write } from './requests.ts';
 
 /** The realm that ZooKeeper's clients expect. */

@@ -12,25 +12,29 @@
  *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
  */
 
-import type { Account } from '../../../api/admission/client-memory.ts';
-import type { Authorizer } from '../../../api/auth/authorizer.ts';
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import type { ErrorInfo } from '../../../base/errors.ts';
-import type { ClientMeter } from '../../../base/metrics/activity.ts';
-import type { RequestMeter } from '../../../base/metrics/meters.ts';
-import { ViewEndedError } from '../../../base/store.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import type { Znode } from '../../../state/zookeeper/znode.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import type { ErrorInfo } from '../../../core/base/errors.ts';
+import type { ClientMeter } from '../../../core/base/metrics/activity.ts';
+import type { RequestMeter } from '../../../core/base/metrics/meters.ts';
+import { ViewEndedError } from '../../../core/base/store.ts';
+import type { ZooKeeperPath } from '../../../core/transport/port/client-path.ts';
+import type { Account } from '../../../service/api/admission/client-memory.ts';
+import type { Authorizer } from '../../../service/api/auth/authorizer.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import type { Znode } from '../../../service/state/zookeeper/znode.ts';
 import {
   type Identity,
   type ZkError,
   type ZnodeRequest,
   type ZnodeWrite,
   zkError,
-} from '../../../state/zookeeper/znode-commands.ts';
-import type { ZnodeSession } from '../../../state/zookeeper/znode-rows.ts';
-import { isPassword, passwordBytes, type ZnodeView } from '../../../state/zookeeper/znodes.ts';
-import type { ZooKeeperPath } from '../../../transport/port/client-path.ts';
+} from '../../../service/state/zookeeper/znode-commands.ts';
+import type { ZnodeSession } from '../../../service/state/zookeeper/znode-rows.ts';
+import {
+  isPassword,
+  passwordBytes,
+  type ZnodeView,
+} from '../../../service/state/zookeeper/znodes.ts';
 import { ZooKeeperAccess } from './access.ts';
 import { Admission } from './admission.ts';
 import { Authentication } from './authentication.ts';

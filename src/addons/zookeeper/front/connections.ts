@@ -3,29 +3,29 @@
  * to them, runs them in time slices, and closes connections that this server can no longer serve.
  */
 
-import type { Authorizer } from '../../../api/auth/authorizer.ts';
-import type { ServerSession } from '../../../api/common/server-session.ts';
-import type { Timer } from '../../../base/clock.ts';
-import type { RequestMeter } from '../../../base/metrics/meters.ts';
-import { Lane } from '../../../base/scheduler.ts';
-import { utf8Bytes } from '../../../base/text/utf8.ts';
-import { KeyedTokenBucket } from '../../../base/token-bucket.ts';
-import { TurnBatcher } from '../../../base/turn-batcher.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import type { ReplicaApi } from '../../../serving/api.ts';
-import { softQuotaExceeded } from '../../../state/zookeeper/quotas.ts';
-import type { Znode } from '../../../state/zookeeper/znode.ts';
+import type { Timer } from '../../../core/base/clock.ts';
+import type { RequestMeter } from '../../../core/base/metrics/meters.ts';
+import { Lane } from '../../../core/base/scheduler.ts';
+import { utf8Bytes } from '../../../core/base/text/utf8.ts';
+import { KeyedTokenBucket } from '../../../core/base/token-bucket.ts';
+import { TurnBatcher } from '../../../core/base/turn-batcher.ts';
+import type { ZooKeeperPath } from '../../../core/transport/port/client-path.ts';
+import type { Authorizer } from '../../../service/api/auth/authorizer.ts';
+import type { ServerSession } from '../../../service/api/common/server-session.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import type { ReplicaApi } from '../../../service/serving/api.ts';
+import { softQuotaExceeded } from '../../../service/state/zookeeper/quotas.ts';
+import type { Znode } from '../../../service/state/zookeeper/znode.ts';
 import {
   addsData,
   isQuickRequest,
   type ZkError,
   type ZnodeWrite,
-} from '../../../state/zookeeper/znode-commands.ts';
-import { eventType, type ZnodeEvent } from '../../../state/zookeeper/znode-ops.ts';
-import { configPath } from '../../../state/zookeeper/znode-path.ts';
-import type { ZnodeSession } from '../../../state/zookeeper/znode-rows.ts';
-import type { ZnodeListener, ZnodeView } from '../../../state/zookeeper/znodes.ts';
-import type { ZooKeeperPath } from '../../../transport/port/client-path.ts';
+} from '../../../service/state/zookeeper/znode-commands.ts';
+import { eventType, type ZnodeEvent } from '../../../service/state/zookeeper/znode-ops.ts';
+import { configPath } from '../../../service/state/zookeeper/znode-path.ts';
+import type { ZnodeSession } from '../../../service/state/zookeeper/znode-rows.ts';
+import type { ZnodeListener, ZnodeView } from '../../../service/state/zookeeper/znodes.ts';
 import { Connection, type ConnectionHost, outdatedReason } from './connection.ts';
 import { configText } from './members.ts';
 import { LongLists } from './output.ts';

@@ -5,10 +5,10 @@
  * Invariant: a length or count from a client allocates nothing before the bytes have arrived.
  */
 
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import { byteText } from '../../../base/text/byte-text.ts';
-import { decodeUtf8, encodeUtf8 } from '../../../base/text/utf8.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import { byteText } from '../../../core/base/text/byte-text.ts';
+import { decodeUtf8, encodeUtf8 } from '../../../core/base/text/utf8.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
 
 const two32 = 0x1_0000_0000;
 const noBytes = new Uint8Array(0);

@@ -3,7 +3,7 @@
  * members are observers. Source: ZooKeeper Dynamic Reconfiguration, "Specifying the client port".
  */
 
-import type { ClusterStatus } from '../../../proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../../service/proto/client/client-messages.ts';
 
 /** The role of a server, as ZooKeeper names it. */
 export type Mode = 'standalone' | 'leader' | 'follower' | 'observer';

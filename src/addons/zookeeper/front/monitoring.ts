@@ -4,10 +4,10 @@
  * Administrator's Guide, "ZooKeeper Commands".
  */
 
-import { formatZooKeeperId as idOf } from '../../../model/lease-id.ts';
-import type { ClusterStatus } from '../../../proto/client/client-messages.ts';
-import { action, type Need, toRead } from '../../../state/commands/auth-commands.ts';
-import type { ZooKeeperPath } from '../../../transport/port/client-path.ts';
+import type { ZooKeeperPath } from '../../../core/transport/port/client-path.ts';
+import { formatZooKeeperId as idOf } from '../../../service/model/lease-id.ts';
+import type { ClusterStatus } from '../../../service/proto/client/client-messages.ts';
+import { action, type Need, toRead } from '../../../service/state/commands/auth-commands.ts';
 import type { Connection } from './connection.ts';
 import type { Connections } from './connections.ts';
 import { configText, modeOf } from './members.ts';

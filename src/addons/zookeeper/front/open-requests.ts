@@ -3,8 +3,8 @@
  * the requests behind them.
  */
 
-import { Queue } from '../../../base/collections/queue.ts';
-import type { Begun, RequestMeter } from '../../../base/metrics/meters.ts';
+import { Queue } from '../../../core/base/collections/queue.ts';
+import type { Begun, RequestMeter } from '../../../core/base/metrics/meters.ts';
 import type { Read, readRequest, Write } from './requests.ts';
 
 /** A connection reads no more requests while it has this many unanswered requests, this many bytes

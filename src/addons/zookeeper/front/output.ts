@@ -6,7 +6,7 @@
  * The memory for a list does not depend on its length.
  */
 
-import type { ChildListing } from '../../../state/zookeeper/child-listings.ts';
+import type { ChildListing } from '../../../service/state/zookeeper/child-listings.ts';
 import { JuteWriter, WriterFull } from './jute.ts';
 import type { ByteSocket } from './zookeeper-ports.ts';
 

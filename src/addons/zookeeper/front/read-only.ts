@@ -2,8 +2,8 @@
  * The requests of a connection in read-only mode, whose server cannot reach the log.
  */
 
-import { withIdentities } from '../../../state/zookeeper/acl.ts';
-import { type Identity, zkError } from '../../../state/zookeeper/znode-commands.ts';
+import { withIdentities } from '../../../service/state/zookeeper/acl.ts';
+import { type Identity, zkError } from '../../../service/state/zookeeper/znode-commands.ts';
 import type { Read, Write } from './requests.ts';
 
 const notReadOnly: Read = { kind: 'known', error: zkError.notReadOnly };

@@ -7,15 +7,23 @@
  * the reply shows.
  */
 
-import type { Account } from '../../../api/admission/client-memory.ts';
-import { unreachable } from '../../../base/assert.ts';
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import { allows, permission } from '../../../state/zookeeper/acl.ts';
-import type { Znode } from '../../../state/zookeeper/znode.ts';
-import { type AclEntry, type ZkError, zkError } from '../../../state/zookeeper/znode-commands.ts';
-import { type EventType, ephemeralLoadMax, eventType } from '../../../state/zookeeper/znode-ops.ts';
-import type { ReadableTree, ZnodeView } from '../../../state/zookeeper/znodes.ts';
+import { unreachable } from '../../../core/base/assert.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import type { Account } from '../../../service/api/admission/client-memory.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import { allows, permission } from '../../../service/state/zookeeper/acl.ts';
+import type { Znode } from '../../../service/state/zookeeper/znode.ts';
+import {
+  type AclEntry,
+  type ZkError,
+  zkError,
+} from '../../../service/state/zookeeper/znode-commands.ts';
+import {
+  type EventType,
+  ephemeralLoadMax,
+  eventType,
+} from '../../../service/state/zookeeper/znode-ops.ts';
+import type { ReadableTree, ZnodeView } from '../../../service/state/zookeeper/znodes.ts';
 import type { JuteWriter } from './jute.ts';
 import type { Open } from './open-requests.ts';
 import type { Output } from './output.ts';

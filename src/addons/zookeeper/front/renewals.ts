@@ -8,11 +8,11 @@
  * serving a client before the cluster can end the client's session.
  */
 
-import type { ServerSession } from '../../../api/common/server-session.ts';
-import type { Clock, Timer } from '../../../base/clock.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import { leasesPerCommandMax } from '../../../model/limits.ts';
-import type { ReplicaApi } from '../../../serving/api.ts';
+import type { Clock, Timer } from '../../../core/base/clock.ts';
+import type { ServerSession } from '../../../service/api/common/server-session.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import { leasesPerCommandMax } from '../../../service/model/limits.ts';
+import type { ReplicaApi } from '../../../service/serving/api.ts';
 
 /** How long renewals are collected before they are proposed together, milliseconds. A longer wait
  * would leave a client whose server disappears too little time to reconnect. */

@@ -3,9 +3,13 @@
  * if it has no error. Source: zookeeper.jute and MultiResponse.java of Apache ZooKeeper 3.9.
  */
 
-import type { LeaseId } from '../../../model/lease-id.ts';
-import { cversionOf, type Znode } from '../../../state/zookeeper/znode.ts';
-import { type AclEntry, type ZkError, zkError } from '../../../state/zookeeper/znode-commands.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import { cversionOf, type Znode } from '../../../service/state/zookeeper/znode.ts';
+import {
+  type AclEntry,
+  type ZkError,
+  zkError,
+} from '../../../service/state/zookeeper/znode-commands.ts';
 import type { JuteWriter } from './jute.ts';
 import { opCode, type Write } from './requests.ts';
 

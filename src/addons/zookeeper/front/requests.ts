@@ -3,8 +3,8 @@
  * MultiOperationRecord.java of Apache ZooKeeper 3.9.
  */
 
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
 import {
   type AclEntry,
   type CreateZnode,
@@ -13,8 +13,8 @@ import {
   type ZnodeOp,
   type ZnodeRequest,
   zkError,
-} from '../../../state/zookeeper/znode-commands.ts';
-import { ttlMillisMax } from '../../../state/zookeeper/znode-ops.ts';
+} from '../../../service/state/zookeeper/znode-commands.ts';
+import { ttlMillisMax } from '../../../service/state/zookeeper/znode-ops.ts';
 import type { JuteReader } from './jute.ts';
 
 /** The maximum size of a connection's first frame, the connect request, bytes. With a password of

@@ -3,10 +3,10 @@
  * connections.
  */
 
-import type { Principal } from '../../../api/auth/authorizer.ts';
-import type { EndedRequest, Target } from '../../../base/metrics/activity.ts';
-import { named } from '../../../state/commands/auth-commands.ts';
-import { type ZkError, zkError } from '../../../state/zookeeper/znode-commands.ts';
+import type { EndedRequest, Target } from '../../../core/base/metrics/activity.ts';
+import type { Principal } from '../../../service/api/auth/authorizer.ts';
+import { named } from '../../../service/state/commands/auth-commands.ts';
+import { type ZkError, zkError } from '../../../service/state/zookeeper/znode-commands.ts';
 import { type Open, requestCost } from './open-requests.ts';
 import type { Read, Write } from './requests.ts';
 

@@ -6,12 +6,16 @@
  * one-shot watch ends with its first event. Only a client that may read a node gets its events.
  */
 
-import type { Account } from '../../../api/admission/client-memory.ts';
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import { allows, permission } from '../../../state/zookeeper/acl.ts';
-import type { Identity } from '../../../state/zookeeper/znode-commands.ts';
-import { type EventType, eventType, type ZnodeEvent } from '../../../state/zookeeper/znode-ops.ts';
-import { parentOf, pathCharsMax } from '../../../state/zookeeper/znode-path.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import type { Account } from '../../../service/api/admission/client-memory.ts';
+import { allows, permission } from '../../../service/state/zookeeper/acl.ts';
+import type { Identity } from '../../../service/state/zookeeper/znode-commands.ts';
+import {
+  type EventType,
+  eventType,
+  type ZnodeEvent,
+} from '../../../service/state/zookeeper/znode-ops.ts';
+import { parentOf, pathCharsMax } from '../../../service/state/zookeeper/znode-path.ts';
 import type { ZooKeeperAccess } from './access.ts';
 import { JuteWriter } from './jute.ts';
 

@@ -5,14 +5,14 @@
  * Invariant: after `leave`, no request reaches the old replica.
  */
 
-import { Principal } from '../../../api/auth/authorizer.ts';
-import type { Front } from '../../../api/common/front.ts';
-import { ServerSession } from '../../../api/common/server-session.ts';
-import type { Usage } from '../../../base/metrics/usage.ts';
-import { byteText } from '../../../base/text/byte-text.ts';
-import { utf8Bytes } from '../../../base/text/utf8.ts';
-import type { ReplicaApi } from '../../../serving/api.ts';
-import type { ZooKeeperPath } from '../../../transport/port/client-path.ts';
+import type { Usage } from '../../../core/base/metrics/usage.ts';
+import { byteText } from '../../../core/base/text/byte-text.ts';
+import { utf8Bytes } from '../../../core/base/text/utf8.ts';
+import type { ZooKeeperPath } from '../../../core/transport/port/client-path.ts';
+import { Principal } from '../../../service/api/auth/authorizer.ts';
+import type { Front } from '../../../service/api/common/front.ts';
+import { ServerSession } from '../../../service/api/common/server-session.ts';
+import type { ReplicaApi } from '../../../service/serving/api.ts';
 import { type Connection, outdatedReason } from './connection.ts';
 import { Connections, isCutOff, type ServerContext } from './connections.ts';
 import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.ts';

@@ -3,9 +3,9 @@
  * nothing else, so it also runs in the simulator.
  */
 
-import type { ClientMemory } from '../../../api/admission/client-memory.ts';
-import type { FrontDeps } from '../../../api/common/front.ts';
-import type { Clock } from '../../../base/clock.ts';
+import type { Clock } from '../../../core/base/clock.ts';
+import type { ClientMemory } from '../../../service/api/admission/client-memory.ts';
+import type { FrontDeps } from '../../../service/api/common/front.ts';
 import type { AuthenticationDeps } from './authentication.ts';
 
 /** The settings for serving ZooKeeper's clients. */

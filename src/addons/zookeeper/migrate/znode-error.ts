@@ -2,7 +2,7 @@
  * The errors of ZooKeeper's protocol, with messages for the users of `quorate zk`.
  */
 
-import { printable } from '../../../base/text/one-line.ts';
+import { printable } from '../../../core/base/text/one-line.ts';
 
 /** The message for each of ZooKeeper's errors. The message is shown after the znode's path. */
 const errorTexts: Readonly<Record<string, string>> = {

@@ -5,15 +5,15 @@
 
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { hostOf, portOf } from '../../../base/encoding/addresses.ts';
-import { hasCode, QuorateError } from '../../../base/errors.ts';
-import { allowsCleartext, cleartextError } from '../../../client/cleartext.ts';
-import { permission } from '../../../state/zookeeper/acl.ts';
-import { zkError } from '../../../state/zookeeper/znode-commands.ts';
-import { eventType } from '../../../state/zookeeper/znode-ops.ts';
-import { passwordBytes } from '../../../state/zookeeper/znodes.ts';
-import { staysOnThisHost } from '../../../transport/network/socket-path.ts';
-import { readableMessage } from '../../../transport/network/tls-errors.ts';
+import { hostOf, portOf } from '../../../core/base/encoding/addresses.ts';
+import { hasCode, QuorateError } from '../../../core/base/errors.ts';
+import { staysOnThisHost } from '../../../core/transport/network/socket-path.ts';
+import { readableMessage } from '../../../core/transport/network/tls-errors.ts';
+import { allowsCleartext, cleartextError } from '../../../service/client/cleartext.ts';
+import { permission } from '../../../service/state/zookeeper/acl.ts';
+import { zkError } from '../../../service/state/zookeeper/znode-commands.ts';
+import { eventType } from '../../../service/state/zookeeper/znode-ops.ts';
+import { passwordBytes } from '../../../service/state/zookeeper/znodes.ts';
 import { JuteReader, JuteWriter } from '../front/jute.ts';
 import { writeAcl } from '../front/replies.ts';
 import { opCode } from '../front/requests.ts';

@@ -7,21 +7,21 @@
  */
 
 import { existsSync } from 'node:fs';
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import { hasCode, invalidInput, QuorateError } from '../../../base/errors.ts';
-import { commandBytesMax } from '../../../base/limits.ts';
-import { oneLine } from '../../../base/text/one-line.ts';
-import { StateRowError } from '../../../machine/row-chunks.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import { MachineImporting } from '../../../state/importing.ts';
-import type { Machine } from '../../../state/machine.ts';
-import { floorAt, numbersBehind } from '../../../state/new-cluster.ts';
-import { permission } from '../../../state/zookeeper/acl.ts';
-import type { ImportedZnode } from '../../../state/zookeeper/znode-importing.ts';
-import { ttlMillisMax } from '../../../state/zookeeper/znode-ops.ts';
-import { configPath } from '../../../state/zookeeper/znode-path.ts';
-import { passwordBytes } from '../../../state/zookeeper/znodes.ts';
-import { ImportRows } from '../../../tools/import-rows.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import { hasCode, invalidInput, QuorateError } from '../../../core/base/errors.ts';
+import { commandBytesMax } from '../../../core/base/limits.ts';
+import { oneLine } from '../../../core/base/text/one-line.ts';
+import { StateRowError } from '../../../core/machine/row-chunks.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import { MachineImporting } from '../../../service/state/importing.ts';
+import type { Machine } from '../../../service/state/machine.ts';
+import { floorAt, numbersBehind } from '../../../service/state/new-cluster.ts';
+import { permission } from '../../../service/state/zookeeper/acl.ts';
+import type { ImportedZnode } from '../../../service/state/zookeeper/znode-importing.ts';
+import { ttlMillisMax } from '../../../service/state/zookeeper/znode-ops.ts';
+import { configPath } from '../../../service/state/zookeeper/znode-path.ts';
+import { passwordBytes } from '../../../service/state/zookeeper/znodes.ts';
+import { ImportRows } from '../../../service/tools/import-rows.ts';
 import {
   filesOf,
   type NumberedFile,

@@ -5,12 +5,12 @@
  */
 
 import { deserialize, serialize } from 'node:v8';
-import { numberKey, rowsIn, withPrefix } from '../../../base/store-keys.ts';
-import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import { noValue, type Rows } from '../../../state/rows/rows.ts';
-import type { ZnodeFields } from '../../../state/zookeeper/znode.ts';
-import type { AclEntry } from '../../../state/zookeeper/znode-commands.ts';
+import { numberKey, rowsIn, withPrefix } from '../../../core/base/store-keys.ts';
+import { fromUtf8Text, utf8Text } from '../../../core/base/text/byte-text.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import { noValue, type Rows } from '../../../service/state/rows/rows.ts';
+import type { ZnodeFields } from '../../../service/state/zookeeper/znode.ts';
+import type { AclEntry } from '../../../service/state/zookeeper/znode-commands.ts';
 
 /** A node as ZooKeeper stores it. Its owner may be one of `specialOwner`. */
 export interface StoredNode extends Readonly<Omit<ZnodeFields, 'isContainer' | 'ttlMillis'>> {

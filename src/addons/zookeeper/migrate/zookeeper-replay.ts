@@ -7,9 +7,9 @@
  * Invariant: the result does not depend on which of these transactions the snapshot had.
  */
 
-import { WireError } from '../../../base/encoding/wire-error.ts';
-import type { LeaseId } from '../../../model/lease-id.ts';
-import { parentOf } from '../../../state/zookeeper/znode-path.ts';
+import { WireError } from '../../../core/base/encoding/wire-error.ts';
+import type { LeaseId } from '../../../service/model/lease-id.ts';
+import { parentOf } from '../../../service/state/zookeeper/znode-path.ts';
 import type { JuteReader } from '../front/jute.ts';
 import { opCode, readAcl } from '../front/requests.ts';
 import { readerOf, type StoredState, specialOwner } from './zookeeper-files.ts';

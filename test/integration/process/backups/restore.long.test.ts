@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.ts';
+import { connect } from '../../../../src/service/client/connect.ts';
 import { terminal, testWith } from '../../../requirements.ts';
 import { assertLines, quorateOnTerminal } from '../../../support/process/commands.ts';
 import { eventually } from '../../../support/process/eventually.ts';

@@ -9,7 +9,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../../src/base/errors.ts';
+import type { QuorateError } from '../../../../src/core/base/errors.ts';
 import { quorate } from '../../../support/process/commands.ts';
 import { Servers, within } from '../../../support/process/servers.ts';
 

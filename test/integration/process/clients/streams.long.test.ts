@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
-import type { ReadOptions } from '../../../../src/client/types/calls.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
+import type { ReadOptions } from '../../../../src/service/client/types/calls.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { assertLines, quorate } from '../../../support/process/commands.ts';
 import { Servers } from '../../../support/process/servers.ts';

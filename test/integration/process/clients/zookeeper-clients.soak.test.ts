@@ -12,7 +12,7 @@ import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.ts';
+import { connect } from '../../../../src/service/client/connect.ts';
 import { quorate } from '../../../support/process/commands.ts';
 import { Servers, statusAt, within } from '../../../support/process/servers.ts';
 import { ZkClient } from '../../../support/zookeeper/zk-client.ts';

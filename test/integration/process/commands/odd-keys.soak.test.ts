@@ -10,7 +10,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import type { QuorateError } from '../../../../src/base/errors.ts';
+import type { QuorateError } from '../../../../src/core/base/errors.ts';
 import { linux, testWith } from '../../../requirements.ts';
 import { Servers } from '../../../support/process/servers.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The command line against real servers, for what test/unit/cli cannot show in memory: pipes,
- * terminals, members, and the exit codes: 0 done, 1 rejected, 3 nobody served in time.
+ * The command line against real servers, for what test/unit/service/cli cannot show in memory:
+ * pipes, terminals, members, and the exit codes: 0 done, 1 rejected, 3 nobody served in time.
  */
 
 // time limit: 300 s

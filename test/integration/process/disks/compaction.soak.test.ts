@@ -13,8 +13,8 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
+import type { ClusterStatus } from '../../../../src/service/proto/client/client-messages.ts';
 import { eventually } from '../../../support/process/eventually.ts';
 import {
   recordsAt,

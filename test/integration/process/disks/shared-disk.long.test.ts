@@ -7,7 +7,7 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
 import { namespaces, root, testWith, tool } from '../../../requirements.ts';
 import { soakWith } from '../../../soak.ts';
 import { AuthClient, bytes } from '../../../support/etcd/auth-client.ts';

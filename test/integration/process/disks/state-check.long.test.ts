@@ -7,10 +7,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { rowsIn } from '../../../../src/base/store-keys.ts';
-import { storeName } from '../../../../src/server/data-directory/snapshots.ts';
-import { allTables } from '../../../../src/state/rows/tables.ts';
-import { openStore } from '../../../../src/storage/store/lmdb-store.ts';
+import { rowsIn } from '../../../../src/core/base/store-keys.ts';
+import { openStore } from '../../../../src/core/storage/store/lmdb-store.ts';
+import { storeName } from '../../../../src/service/server/data-directory/snapshots.ts';
+import { allTables } from '../../../../src/service/state/rows/tables.ts';
 import { soak } from '../../../soak.ts';
 import { assertLines } from '../../../support/process/commands.ts';
 import { type ServerProcess, Servers } from '../../../support/process/servers.ts';

@@ -9,9 +9,9 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
-import { currentFile } from '../../../../src/storage/store/store-files.ts';
-import { verifyDirectory } from '../../../../src/tools/verify/verify.ts';
+import { currentFile } from '../../../../src/core/storage/store/store-files.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
+import { verifyDirectory } from '../../../../src/service/tools/verify/verify.ts';
 import { Disk, removeDisks } from '../../../lab/disks.ts';
 import { diskRequirements } from '../../../lab/lab-requirements.ts';
 import { root, testWith } from '../../../requirements.ts';

@@ -8,10 +8,10 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
-import { storeName } from '../../../../src/server/data-directory/snapshots.ts';
-import { table } from '../../../../src/state/rows/tables.ts';
-import { currentFile } from '../../../../src/storage/store/store-files.ts';
+import { currentFile } from '../../../../src/core/storage/store/store-files.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
+import { storeName } from '../../../../src/service/server/data-directory/snapshots.ts';
+import { table } from '../../../../src/service/state/rows/tables.ts';
 import { sample } from '../../../soak.ts';
 import { type ServerProcess, Servers } from '../../../support/process/servers.ts';
 

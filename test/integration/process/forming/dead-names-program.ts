@@ -7,9 +7,9 @@
 
 import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
-import { askedStatus } from '../../../../src/cli/cluster/asked-status.ts';
-import { CommandContext } from '../../../../src/cli/common/context.ts';
-import { connect } from '../../../../src/client/connect.ts';
+import { askedStatus } from '../../../../src/service/cli/cluster/asked-status.ts';
+import { CommandContext } from '../../../../src/service/cli/common/context.ts';
+import { connect } from '../../../../src/service/client/connect.ts';
 import { DnsServer } from '../../../support/server/dns-server.ts';
 import { createTestServer } from '../../../support/server/test-server.ts';
 

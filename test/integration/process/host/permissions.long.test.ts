@@ -121,7 +121,7 @@ function probing(before: string): string {
     process.permission?.has('net')].join()`;
   return `
     import { once } from 'node:events';
-    import { startNode, startThread } from ${moduleAt('src/storage/store/start-helper.ts')};
+    import { startNode, startThread } from ${moduleAt('src/core/storage/store/start-helper.ts')};
     ${before}
     const probe = ${JSON.stringify(probe)};
     const thread = startThread("require('worker_threads').parentPort.postMessage(" + probe + ")");
@@ -166,7 +166,7 @@ test('a file that may be written can be synced, and a failed sync is reported', 
   const program = `
     import fs from 'node:fs';
     import { promisify } from 'node:util';
-    import { sync, syncNow, writeSynced } from ${moduleAt('src/storage/disk/syncs.ts')};
+    import { sync, syncNow, writeSynced } from ${moduleAt('src/core/storage/disk/syncs.ts')};
     const calls = [
       (path) => syncNow(fs.openSync(path, 'w')),
       (path) => promisify(sync)('fsync', fs.openSync(path, 'w')),

@@ -12,7 +12,7 @@ import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { portOf } from '../../../../src/base/encoding/addresses.ts';
+import { portOf } from '../../../../src/core/base/encoding/addresses.ts';
 import { namespaces, root, terminal, testWith } from '../../../requirements.ts';
 import { sample } from '../../../soak.ts';
 import { quorate, quorateOnTerminal } from '../../../support/process/commands.ts';

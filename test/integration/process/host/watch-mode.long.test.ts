@@ -46,7 +46,7 @@ test('a program that embeds a server works', async () => {
 test('the first message of a thread or process is ours, although it loads a file', async () => {
   const printed = await watched(`
     import { once } from 'node:events';
-    import { startNode, startThread } from ${moduleAt('src/storage/store/start-helper.ts')};
+    import { startNode, startThread } from ${moduleAt('src/core/storage/store/start-helper.ts')};
     const load = "require('./loaded.cjs');";
     const thread = startThread(load + "require('worker_threads').parentPort.postMessage('thread')");
     const [fromThread] = await once(thread, 'message');

@@ -10,7 +10,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.ts';
+import { mebibyte } from '../../../../src/core/base/text/units.ts';
 import { anonymousMiB, Peak } from '../../../bench/process-cost.ts';
 import { namespaces, root, testWith } from '../../../requirements.ts';
 import { AuthClient, bytes, methods } from '../../../support/etcd/auth-client.ts';

@@ -7,7 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
 import { Servers, statusAt, within } from '../../../support/process/servers.ts';
 
 const clientCount = 200;

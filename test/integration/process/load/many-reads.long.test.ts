@@ -5,13 +5,13 @@
 
 import { connect } from 'node:http2';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.ts';
-import type { Client } from '../../../../src/client/client.ts';
+import { mebibyte } from '../../../../src/core/base/text/units.ts';
+import { encode } from '../../../../src/core/wire/protobuf.ts';
 import { RangeRequest, TxnRequest } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as v1 from '../../../../src/proto/generated/quorate/v1/quorate.ts';
 import { LeaderRequest } from '../../../../src/proto/generated/v3electionpb/election.ts';
-import { prefixOf } from '../../../../src/proto/grpc/message-splitter.ts';
-import { encode } from '../../../../src/wire/protobuf.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
+import { prefixOf } from '../../../../src/service/proto/grpc/message-splitter.ts';
 import { anonymousMiB, Peak } from '../../../bench/process-cost.ts';
 import { linux, testWith } from '../../../requirements.ts';
 import { type ServerProcess, Servers, within } from '../../../support/process/servers.ts';

@@ -9,8 +9,8 @@
 
 import * as net from 'node:net';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
-import { segmentBytesMaxDefault } from '../../../../src/storage/log/log-store.ts';
+import { segmentBytesMaxDefault } from '../../../../src/core/storage/log/log-store.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
 import { linux, testWith, tool } from '../../../requirements.ts';
 import { quorate } from '../../../support/process/commands.ts';
 import { eventually } from '../../../support/process/eventually.ts';

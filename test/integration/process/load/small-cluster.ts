@@ -9,10 +9,10 @@
 import { readFileSync } from 'node:fs';
 import * as http2 from 'node:http2';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.ts';
-import type { Client } from '../../../../src/client/client.ts';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
-import { encode, type MessageType, type Writable } from '../../../../src/wire/protobuf.ts';
+import { mebibyte } from '../../../../src/core/base/text/units.ts';
+import { encode, type MessageType, type Writable } from '../../../../src/core/wire/protobuf.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
+import type { ClusterStatus } from '../../../../src/service/proto/client/client-messages.ts';
 import { anonymousMiB, commandOf, Peak } from '../../../bench/process-cost.ts';
 import { linux, testWith } from '../../../requirements.ts';
 import { sample } from '../../../soak.ts';

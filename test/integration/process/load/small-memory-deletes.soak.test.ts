@@ -12,10 +12,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.ts';
+import { mebibyte } from '../../../../src/core/base/text/units.ts';
+import type { Writable } from '../../../../src/core/wire/protobuf.ts';
 import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as quorate from '../../../../src/proto/generated/quorate/v1/quorate.ts';
-import type { Writable } from '../../../../src/wire/protobuf.ts';
 import { sample } from '../../../soak.ts';
 import { EtcdClient } from '../../../support/etcd/etcd-client.ts';
 import { text } from '../../../support/state/fixtures.ts';

@@ -11,11 +11,11 @@ import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mebibyte } from '../../../../src/base/text/units.ts';
-import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../../../src/model/limits.ts';
+import { mebibyte } from '../../../../src/core/base/text/units.ts';
+import type { Writable } from '../../../../src/core/wire/protobuf.ts';
 import * as kvProto from '../../../../src/proto/generated/etcdserverpb/kv.ts';
 import * as leaseProto from '../../../../src/proto/generated/etcdserverpb/lease.ts';
-import type { Writable } from '../../../../src/wire/protobuf.ts';
+import { batchRecordsMax, keyBytesMax, txnOpsMax } from '../../../../src/service/model/limits.ts';
 import { sample } from '../../../soak.ts';
 import * as every from '../every-request.ts';
 import {

@@ -8,7 +8,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.ts';
+import { connect } from '../../../../src/service/client/connect.ts';
 import { quorate } from '../../../support/process/commands.ts';
 import { eventually } from '../../../support/process/eventually.ts';
 import { freePort } from '../../../support/process/free-port.ts';

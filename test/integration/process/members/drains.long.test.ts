@@ -12,9 +12,9 @@ import * as grpc from '@grpc/grpc-js';
 import zookeeper from 'node-zookeeper-client';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import { encode } from '../../../../src/core/wire/protobuf.ts';
 import { PutRequest } from '../../../../src/proto/generated/etcdserverpb/kv.ts';
-import { encode } from '../../../../src/wire/protobuf.ts';
+import type { ClusterStatus } from '../../../../src/service/proto/client/client-messages.ts';
 import { type Outcome, quorate } from '../../../support/process/commands.ts';
 import { type ServerProcess, Servers, statusAt, within } from '../../../support/process/servers.ts';
 

@@ -9,7 +9,7 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
 import { assertLines } from '../../../support/process/commands.ts';
 import { freePort } from '../../../support/process/free-port.ts';
 import { recordsAt, ServerProcess, Servers, within } from '../../../support/process/servers.ts';

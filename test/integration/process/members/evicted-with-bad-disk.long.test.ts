@@ -7,9 +7,9 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import { nodeClock } from '../../../../src/base/node-clock.ts';
-import { openDataDirectory } from '../../../../src/server/data-directory/data-directory.ts';
-import { promised } from '../../../../src/storage/disk/disk-errors.ts';
+import { nodeClock } from '../../../../src/core/base/node-clock.ts';
+import { promised } from '../../../../src/core/storage/disk/disk-errors.ts';
+import { openDataDirectory } from '../../../../src/service/server/data-directory/data-directory.ts';
 import { namespaces, root, testWith } from '../../../requirements.ts';
 import { quorate } from '../../../support/process/commands.ts';
 import { eventually } from '../../../support/process/eventually.ts';

@@ -9,8 +9,8 @@ import * as path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../../src/client/connect.ts';
-import type { Server } from '../../../../src/server/server.ts';
+import { connect } from '../../../../src/service/client/connect.ts';
+import type { Server } from '../../../../src/service/server/server.ts';
 import { withServers } from '../../../support/process/servers.ts';
 import { createTestServer } from '../../../support/server/test-server.ts';
 

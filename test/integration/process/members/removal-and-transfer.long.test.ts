@@ -8,7 +8,7 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
+import type { ClusterStatus } from '../../../../src/service/proto/client/client-messages.ts';
 import { soak } from '../../../soak.ts';
 import { messageOf } from '../../../support/caught-errors.ts';
 import { freePort } from '../../../support/process/free-port.ts';

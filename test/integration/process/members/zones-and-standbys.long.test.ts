@@ -7,7 +7,10 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.ts';
+import type {
+  ClusterStatus,
+  MemberStatus,
+} from '../../../../src/service/proto/client/client-messages.ts';
 import { soak } from '../../../soak.ts';
 import { quorate } from '../../../support/process/commands.ts';
 import { Servers, statusAt } from '../../../support/process/servers.ts';

@@ -7,12 +7,12 @@
 import { createConnection } from 'node:net';
 import { connect as connectTls, createSecureContext } from 'node:tls';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.ts';
+import { Rng } from '../../../../src/core/base/rng.ts';
 import {
   clientProtocol,
   clientTls,
   offerOf,
-} from '../../../../src/transport/network/client-encryption.ts';
+} from '../../../../src/core/transport/network/client-encryption.ts';
 import { linux, testWith } from '../../../requirements.ts';
 import { sample } from '../../../soak.ts';
 import {

@@ -9,10 +9,13 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../../src/client/client.ts';
-import { connect } from '../../../../src/client/connect.ts';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.ts';
-import { readSecretFile, writeNewSecret } from '../../../../src/transport/network/secret-file.ts';
+import {
+  readSecretFile,
+  writeNewSecret,
+} from '../../../../src/core/transport/network/secret-file.ts';
+import type { Client } from '../../../../src/service/client/client.ts';
+import { connect } from '../../../../src/service/client/connect.ts';
+import type { ClusterStatus } from '../../../../src/service/proto/client/client-messages.ts';
 import { terminal, testWith } from '../../../requirements.ts';
 import { soak } from '../../../soak.ts';
 import { assertLines, quorate, quorateOnTerminal } from '../../../support/process/commands.ts';

@@ -9,10 +9,10 @@ import { clusterLoad } from '../../../../src/addons/console/backend/cluster-load
 import { oldBecause } from '../../../../src/addons/console/backend/console-methods.ts';
 import { EventStreams, type Reader } from '../../../../src/addons/console/backend/event-streams.ts';
 import { LoadHistory } from '../../../../src/addons/console/backend/load-history.ts';
-import { silentLog } from '../../../../src/base/log.ts';
-import { Meters } from '../../../../src/base/metrics/meters.ts';
+import { silentLog } from '../../../../src/core/base/log.ts';
+import { Meters } from '../../../../src/core/base/metrics/meters.ts';
+import { findingOf } from '../../../../src/core/wire/status/verdict.ts';
 import type { Update } from '../../../../src/proto/generated/quorate/console/v1/console.ts';
-import { findingOf } from '../../../../src/wire/status/verdict.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 test('an action ends the pause of a slow query, also while that query runs', async () => {

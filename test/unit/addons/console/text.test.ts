@@ -14,8 +14,8 @@ import {
   shown,
 } from '../../../../src/addons/console/page/text.ts';
 import { differenceOf } from '../../../../src/addons/console/page/value-text.ts';
-import { utf8Text } from '../../../../src/base/text/byte-text.ts';
-import { sizeText } from '../../../../src/base/text/units.ts';
+import { utf8Text } from '../../../../src/core/base/text/byte-text.ts';
+import { sizeText } from '../../../../src/core/base/text/units.ts';
 
 test('invisible characters are escaped, unless ordinary text needs them', () => {
   const scotland = '🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}';

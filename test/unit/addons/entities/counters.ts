@@ -7,7 +7,7 @@ import type {
   EntitiesOptions,
   EntityContext,
 } from '../../../../src/addons/entities/entity-shapes.ts';
-import type { QuorateError } from '../../../../src/base/errors.ts';
+import type { QuorateError } from '../../../../src/core/base/errors.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { Stage, type Way } from '../../../support/client/entity-stage.ts';
 

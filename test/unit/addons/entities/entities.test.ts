@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { EntityContext } from '../../../../src/addons/entities/entity-shapes.ts';
 import type { Request } from '../../../../src/addons/entities/protocol.ts';
-import type { QuorateError } from '../../../../src/base/errors.ts';
+import type { QuorateError } from '../../../../src/core/base/errors.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { add, type Counter, counters, type Methods, never, type Script } from './counters.ts';
 

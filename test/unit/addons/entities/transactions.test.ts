@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { EntityContext } from '../../../../src/addons/entities/entity-shapes.ts';
-import { asText } from '../../../../src/client/values.ts';
-import { shardKeysOf } from '../../../../src/proto/client/shard-keys.ts';
+import { asText } from '../../../../src/service/client/values.ts';
+import { shardKeysOf } from '../../../../src/service/proto/client/shard-keys.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { error } from '../../../support/client/world.ts';
 import { add, type Counter, counters, never, type Script } from './counters.ts';

@@ -12,10 +12,10 @@ import type {
 } from '../../../../src/addons/machines/machine-shapes.ts';
 import { streamsOf } from '../../../../src/addons/machines/records.ts';
 import { Snapshots } from '../../../../src/addons/machines/snapshots.ts';
-import type { QuorateError } from '../../../../src/base/errors.ts';
-import { until } from '../../../../src/client/support/abort.ts';
-import { type Command, operationsOf } from '../../../../src/state/commands/commands.ts';
-import { machineVersions } from '../../../../src/state/versions.ts';
+import type { QuorateError } from '../../../../src/core/base/errors.ts';
+import { until } from '../../../../src/service/client/support/abort.ts';
+import { type Command, operationsOf } from '../../../../src/service/state/commands/commands.ts';
+import { machineVersions } from '../../../../src/service/state/versions.ts';
 import { samplesNamed } from '../../../samples/releases.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { MemoryBackup } from '../../../support/client/memory-backup.ts';

@@ -9,8 +9,8 @@ import type {
   ShardLock,
   ShardsOptions,
 } from '../../../../src/addons/shards/shard-shapes.ts';
-import { QuorateError } from '../../../../src/base/errors.ts';
-import { until } from '../../../../src/client/support/abort.ts';
+import { QuorateError } from '../../../../src/core/base/errors.ts';
+import { until } from '../../../../src/service/client/support/abort.ts';
 import { errorOf } from '../../../support/caught-errors.ts';
 import { pinnedClient } from '../../../support/client/pinned-client.ts';
 import { world } from '../../../support/client/world.ts';

@@ -8,10 +8,10 @@ import {
   EtcdUpkeep,
   type UpkeepSettings,
 } from '../../../../../src/addons/etcd/front/etcd-upkeep.ts';
-import type { ClusterStatus } from '../../../../../src/proto/client/client-messages.ts';
-import { hashText } from '../../../../../src/server/settings/http-settings.ts';
-import type { ReplicaApi } from '../../../../../src/serving/api.ts';
-import { decodeCommand } from '../../../../../src/state/commands/command-codec.ts';
+import type { ClusterStatus } from '../../../../../src/service/proto/client/client-messages.ts';
+import { hashText } from '../../../../../src/service/server/settings/http-settings.ts';
+import type { ReplicaApi } from '../../../../../src/service/serving/api.ts';
+import { decodeCommand } from '../../../../../src/service/state/commands/command-codec.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { Bench } from '../../../../support/state/fixtures.ts';
 

@@ -7,9 +7,9 @@ import * as assert from 'uvu/assert';
 import type { EtcdContext } from '../../../../../src/addons/etcd/front/etcd-context.ts';
 import { leaseService } from '../../../../../src/addons/etcd/front/lease-service.ts';
 import { LongRanges } from '../../../../../src/addons/etcd/front/long-ranges.ts';
-import { ClientMemory } from '../../../../../src/api/admission/client-memory.ts';
-import type { WriteAnswer } from '../../../../../src/api/common/server-session.ts';
-import type { Call, StreamMethod } from '../../../../../src/api/grpc/methods.ts';
+import { ClientMemory } from '../../../../../src/service/api/admission/client-memory.ts';
+import type { WriteAnswer } from '../../../../../src/service/api/common/server-session.ts';
+import type { Call, StreamMethod } from '../../../../../src/service/api/grpc/methods.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 function keepAliveOf(context: EtcdContext): StreamMethod {

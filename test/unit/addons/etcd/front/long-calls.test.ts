@@ -7,8 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Steps } from '../../../../../src/addons/etcd/front/etcd-context.ts';
 import { LongCalls } from '../../../../../src/addons/etcd/front/long-calls.ts';
-import type { Call } from '../../../../../src/api/grpc/methods.ts';
-import type { GrpcError } from '../../../../../src/proto/grpc/grpc-status.ts';
+import type { Call } from '../../../../../src/service/api/grpc/methods.ts';
+import type { GrpcError } from '../../../../../src/service/proto/grpc/grpc-status.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 /** A call of 100 parts of 100,000 bytes. Its client reads only when it is told to. */

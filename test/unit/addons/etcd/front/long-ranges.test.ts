@@ -8,18 +8,21 @@ import type { EtcdContext } from '../../../../../src/addons/etcd/front/etcd-cont
 import { keyValue } from '../../../../../src/addons/etcd/front/key-requests.ts';
 import { kvService } from '../../../../../src/addons/etcd/front/kv-service.ts';
 import { LongRanges } from '../../../../../src/addons/etcd/front/long-ranges.ts';
-import { type Account, ClientMemory } from '../../../../../src/api/admission/client-memory.ts';
-import type { Call } from '../../../../../src/api/grpc/methods.ts';
-import { lengthOf } from '../../../../../src/base/encoding/join-bytes.ts';
+import { lengthOf } from '../../../../../src/core/base/encoding/join-bytes.ts';
+import { decode, encode, type Writable } from '../../../../../src/core/wire/protobuf.ts';
 import {
   RangeRequest,
   RangeResponse,
   RangeStreamResponse,
 } from '../../../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { GrpcError } from '../../../../../src/proto/grpc/grpc-status.ts';
-import { wholeRange } from '../../../../../src/state/commands/built-commands.ts';
-import type { RangeOp } from '../../../../../src/state/commands/key-commands.ts';
-import { decode, encode, type Writable } from '../../../../../src/wire/protobuf.ts';
+import {
+  type Account,
+  ClientMemory,
+} from '../../../../../src/service/api/admission/client-memory.ts';
+import type { Call } from '../../../../../src/service/api/grpc/methods.ts';
+import type { GrpcError } from '../../../../../src/service/proto/grpc/grpc-status.ts';
+import { wholeRange } from '../../../../../src/service/state/commands/built-commands.ts';
+import type { RangeOp } from '../../../../../src/service/state/commands/key-commands.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { Bench, text } from '../../../../support/state/fixtures.ts';
 

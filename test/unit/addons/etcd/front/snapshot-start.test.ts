@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { EtcdContext } from '../../../../../src/addons/etcd/front/etcd-context.ts';
 import { maintenanceService } from '../../../../../src/addons/etcd/front/maintenance-service.ts';
-import type { UnaryMethod } from '../../../../../src/api/grpc/methods.ts';
+import type { UnaryMethod } from '../../../../../src/service/api/grpc/methods.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { Bench } from '../../../../support/state/fixtures.ts';
 

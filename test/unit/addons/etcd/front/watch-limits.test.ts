@@ -6,18 +6,26 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { EtcdContext } from '../../../../../src/addons/etcd/front/etcd-context.ts';
 import { watchService } from '../../../../../src/addons/etcd/front/watch-service.ts';
-import { type Account, ClientMemory } from '../../../../../src/api/admission/client-memory.ts';
-import type { Guard } from '../../../../../src/api/auth/checked-call.ts';
-import { serviceOf } from '../../../../../src/api/auth/guarded-calls.ts';
-import type { Call, StreamMethod } from '../../../../../src/api/grpc/methods.ts';
-import { mebibyte } from '../../../../../src/base/text/units.ts';
+import { mebibyte } from '../../../../../src/core/base/text/units.ts';
+import {
+  decode,
+  encode,
+  encodedPartsOf,
+  type Writable,
+} from '../../../../../src/core/wire/protobuf.ts';
 import {
   WatchDefinition,
   WatchResponse,
 } from '../../../../../src/proto/generated/etcdserverpb/kv.ts';
-import type { GrpcError } from '../../../../../src/proto/grpc/grpc-status.ts';
-import type { WatchListener } from '../../../../../src/serving/api.ts';
-import { decode, encode, encodedPartsOf, type Writable } from '../../../../../src/wire/protobuf.ts';
+import {
+  type Account,
+  ClientMemory,
+} from '../../../../../src/service/api/admission/client-memory.ts';
+import type { Guard } from '../../../../../src/service/api/auth/checked-call.ts';
+import { serviceOf } from '../../../../../src/service/api/auth/guarded-calls.ts';
+import type { Call, StreamMethod } from '../../../../../src/service/api/grpc/methods.ts';
+import type { GrpcError } from '../../../../../src/service/proto/grpc/grpc-status.ts';
+import type { WatchListener } from '../../../../../src/service/serving/api.ts';
 import { WatchStage } from '../../../../support/replica/watch-stage.ts';
 import { put, txn } from '../../../../support/state/key-ops.ts';
 

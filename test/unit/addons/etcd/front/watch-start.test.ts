@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { EtcdContext } from '../../../../../src/addons/etcd/front/etcd-context.ts';
 import { watchService } from '../../../../../src/addons/etcd/front/watch-service.ts';
-import type { Call, StreamMethod } from '../../../../../src/api/grpc/methods.ts';
+import type { Call, StreamMethod } from '../../../../../src/service/api/grpc/methods.ts';
 
 const nothing = (): void => undefined;
 

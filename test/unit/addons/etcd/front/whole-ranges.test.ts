@@ -8,17 +8,20 @@ import * as assert from 'uvu/assert';
 import type { EtcdContext } from '../../../../../src/addons/etcd/front/etcd-context.ts';
 import { etcdErrors } from '../../../../../src/addons/etcd/front/etcd-errors.ts';
 import { WholeRanges } from '../../../../../src/addons/etcd/front/whole-ranges.ts';
-import { ClientMemory } from '../../../../../src/api/admission/client-memory.ts';
-import { replyOf } from '../../../../../src/api/common/api.ts';
-import { replyDropped } from '../../../../../src/api/grpc/methods.ts';
-import type { ErrorInfo } from '../../../../../src/base/errors.ts';
-import { mebibyte } from '../../../../../src/base/text/units.ts';
-import type { KeyResult } from '../../../../../src/model/data.ts';
-import { localReads } from '../../../../../src/serving/reads/local-reads.ts';
-import type { ServedReplica } from '../../../../../src/serving/served-replica.ts';
-import { decodeCommand, encodeCommand } from '../../../../../src/state/commands/command-codec.ts';
-import type { TxnOp } from '../../../../../src/state/commands/key-commands.ts';
-import { machineVersions } from '../../../../../src/state/versions.ts';
+import type { ErrorInfo } from '../../../../../src/core/base/errors.ts';
+import { mebibyte } from '../../../../../src/core/base/text/units.ts';
+import { ClientMemory } from '../../../../../src/service/api/admission/client-memory.ts';
+import { replyOf } from '../../../../../src/service/api/common/api.ts';
+import { replyDropped } from '../../../../../src/service/api/grpc/methods.ts';
+import type { KeyResult } from '../../../../../src/service/model/data.ts';
+import { localReads } from '../../../../../src/service/serving/reads/local-reads.ts';
+import type { ServedReplica } from '../../../../../src/service/serving/served-replica.ts';
+import {
+  decodeCommand,
+  encodeCommand,
+} from '../../../../../src/service/state/commands/command-codec.ts';
+import type { TxnOp } from '../../../../../src/service/state/commands/key-commands.ts';
+import { machineVersions } from '../../../../../src/service/state/versions.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { Bench } from '../../../../support/state/fixtures.ts';
 import { put, range, remove, txn } from '../../../../support/state/key-ops.ts';

@@ -5,12 +5,12 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BulkRows } from '../../../../../src/addons/etcd/migrate/bulk-rows.ts';
-import { Rng } from '../../../../../src/base/rng.ts';
-import type { RowChanges, StoreError } from '../../../../../src/base/store.ts';
-import { rowsIn } from '../../../../../src/base/store-keys.ts';
-import { MachineImporting } from '../../../../../src/state/importing.ts';
-import { Rows } from '../../../../../src/state/rows/rows.ts';
-import { allTables } from '../../../../../src/state/rows/tables.ts';
+import { Rng } from '../../../../../src/core/base/rng.ts';
+import type { RowChanges, StoreError } from '../../../../../src/core/base/store.ts';
+import { rowsIn } from '../../../../../src/core/base/store-keys.ts';
+import { MachineImporting } from '../../../../../src/service/state/importing.ts';
+import { Rows } from '../../../../../src/service/state/rows/rows.ts';
+import { allTables } from '../../../../../src/service/state/rows/tables.ts';
 import { MemoryStore } from '../../../../sim/env/memory-store.ts';
 
 /** A store that takes a turn of the event loop for each write, and notes the keys of each. */

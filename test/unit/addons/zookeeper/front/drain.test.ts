@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FrontStage } from '../../../api/front-stage.ts';
+import { FrontStage } from '../../../service/api/front-stage.ts';
 
 for (const op of ['create', 'sync'] as const) {
   test(`a drained server closes a connection after the reply to ${op}; the session goes on`, () => {

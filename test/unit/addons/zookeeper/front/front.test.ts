@@ -6,12 +6,12 @@
 import { createHash } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../../src/base/rng.ts';
+import { Rng } from '../../../../../src/core/base/rng.ts';
 import { sample } from '../../../../soak.ts';
 import { digestOf, RandomRequests } from '../../../../support/zookeeper/random-requests.ts';
 import { type Answer, helloFrame, type ZkClient } from '../../../../support/zookeeper/zk-client.ts';
 import { encodeRequest, int, type Request } from '../../../../support/zookeeper/zk-codec.ts';
-import { FrontStage, type MemorySocket } from '../../../api/front-stage.ts';
+import { FrontStage, type MemorySocket } from '../../../service/api/front-stage.ts';
 
 const create = (path: string, more: Partial<Request> = {}): Request => {
   return { op: 'create', path, ...more };

@@ -1,0 +1,370 @@
+/**
+ * Every setting of a server, once: its name, kind, default and description. Those of the add-ons
+ * are in their folders. From this table come the type `ServerConfig` and its comments in the
+ * published types, the checks, the flags, variables and YAML keys, the help of `quorate start`, and
+ * the tables in docs/reference/configuration.md (`make fix`).
+ *
+ * The command line loads this file for its help, so it must not import the server.
+ */
+
+import { settingsParts } from '../../../addons/settings-parts.ts';
+import { commandBytesMax } from '../../../core/base/limits.ts';
+import { formatSize, mebibyte } from '../../../core/base/text/units.ts';
+import { serverRoles } from '../../../core/transport/messages/member-record.ts';
+import { recordBytesMaxDefault } from '../../model/limits.ts';
+import { dayMillis, type Settings, setting, type ValuesOf } from './setting.ts';
+import {
+  accounts,
+  advertised,
+  directory,
+  duration,
+  file,
+  hostPattern,
+  listener,
+  listeners,
+  listOf,
+  location,
+  name,
+  oneOf,
+  peers,
+  pointInTime,
+  portDefault,
+  serverCount,
+  shellCommand,
+  size,
+  tags,
+  text,
+  whole,
+  yesOrNo,
+} from './setting-kinds.ts';
+import type { SettingsPart } from './settings-part.ts';
+
+/** The name of a cluster whose servers were given none. */
+export const clusterNameDefault = 'quorate';
+
+/** The default port for Prometheus. */
+const metricsPortDefault = 9464;
+
+const server = {
+  id: setting(name, 'server1', {
+    short: 'i',
+    help: 'name of this server',
+    details: 'Give each server a different name, of 1 to 64 letters, digits, `_`, `.` or `-`',
+  }),
+  listen: setting(listener(portDefault), `127.0.0.1:${portDefault}`, {
+    short: 'a',
+    help: 'address for servers and clients',
+    details: '`0.0.0.0` means all interfaces, and port 0 means any free port',
+  }),
+  peers: setting(peers, [], {
+    short: 'p',
+    help: 'addresses of servers in the cluster to join',
+    details: `The default port is ${portDefault}`,
+  }),
+  peersSrv: setting(listOf(text('name', 'a DNS name', /^[\w.-]{1,253}$/), 8, 'names'), [], {
+    help: 'DNS names whose [SRV records](#sources-of-peers) list peers',
+    details: 'An example is `_quorate._tcp.example.com`',
+  }),
+  peersCommand: setting(shellCommand, null, {
+    help: 'shell command that [prints addresses](#sources-of-peers) of peers',
+  }),
+  cluster: setting(name, null, {
+    help: 'name of the cluster',
+    details: 'Servers ignore each other if their cluster names differ',
+    byDefault: `the name in the data directory or at the \`peers\`, else \`${clusterNameDefault}\``,
+  }),
+  expect: setting(serverCount, null, {
+    help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
+    details:
+      '`srv` means as many as `peers-srv` has records. ' +
+      'With 1, a server that has peers creates no cluster, and only joins theirs',
+    byDefault: 'this server and its `peers`, if their lists of peers lead to each other',
+  }),
+  leader: setting(yesOrNo, 'no', {
+    short: 'l',
+    help: 'create a cluster without searching for one',
+    details:
+      'If the server has `peers`, it waits 3 s, ' +
+      'and creates the cluster only if none of them is in one. ' +
+      'Pass this for one start only',
+  }),
+  data: setting(directory, null, {
+    help: '[data directory](data-directory.md)',
+    details: '`id` and `cluster` cannot change for an existing directory',
+    byDefault: '`data/<id>`',
+  }),
+  zone: setting(name, null, {
+    help: 'location that can fail as a whole, such as a rack or a site',
+    details: 'The votes [spread over the zones](../guides/placement.md#zones-and-hosts)',
+  }),
+  hostId: setting(name, null, {
+    help: 'name of the machine; servers with the same one fail together',
+    details: 'Give the same value to virtual machines that run on the same physical machine',
+    byDefault: 'detected',
+  }),
+  role: setting(oneOf('role', serverRoles), 'any', {
+    help: 'follower: vote, but do not lead; replica: never vote',
+    details:
+      'See [the leader](../guides/placement.md#the-leader) and [read replicas](../guides/placement.md#read-replicas)',
+  }),
+  tags: setting(tags, null, {
+    help: '[tags](members.md#tags) that all members and clients see',
+    details: 'In a YAML file, you can also write them as a map',
+  }),
+  leaveOnStop: setting(yesOrNo, 'no', {
+    help: 'leave the cluster at each stop',
+    details:
+      'Use this for servers that [lose their disk when they stop](../guides/operating.md#stop-a-server)',
+  }),
+};
+
+const network = {
+  advertise: setting(advertised, [], {
+    help: 'addresses at which others reach this server',
+    details:
+      'You can give up to 10. See [when to set it](../guides/operating.md#containers-and-nat)',
+    byDefault: 'detected',
+  }),
+  mdns: setting(yesOrNo, 'yes', {
+    help: 'search the local network for servers',
+    details:
+      'A new server then [joins the cluster that it finds](../guides/operating.md#create-a-cluster)',
+  }),
+  allowHost: setting(listOf(text('name', 'a host name', /^[\w.-]{1,253}$/)), [], {
+    help: 'more host names under which HTTP requests may reach this server',
+  }),
+  hostWhitelist: setting(listOf(hostPattern), [], {
+    help: 'serve JSON only to requests for these host names, or `*` for all',
+    details:
+      'As in etcd, it applies to JSON and `/metrics` without TLS, ' +
+      'and not to the console or to `metrics-listen`',
+  }),
+};
+
+const security = {
+  secretFile: setting(file, null, {
+    help: 'file with the [secret](../guides/security.md#the-secret) of the cluster',
+    byDefault:
+      '[made or found](access.md#which-secret-a-server-uses), if other machines can connect',
+  }),
+  open: setting(yesOrNo, 'no', {
+    help: 'use no secret, and [let anyone in](access.md#open-servers)',
+  }),
+  localAccounts: setting(accounts, [], {
+    help: 'more [accounts of this machine](access.md#accounts-of-the-machine) that need no credentials',
+    details:
+      'Give names or uids, or `all`. ' +
+      "With `none`, even root and the server's own account need credentials",
+    byDefault: "only root and the server's own",
+  }),
+  tls: setting(yesOrNo, 'no', {
+    help: "use [TLS with the cluster's own certificates](../guides/security.md#tls) (`quorate cert new`)",
+    details: 'The cluster must have a secret',
+  }),
+  requireClientCert: setting(yesOrNo, 'no', {
+    help: 'with `tls`, require a certificate even from clients that have a password',
+  }),
+  autoTls: setting(yesOrNo, 'no', {
+    help: 'use TLS with a certificate that clients cannot verify',
+    details:
+      'It applies only without `tls` and `cert-file`. ' +
+      'As in etcd, it only prevents eavesdropping',
+  }),
+  certFile: setting(file, null, {
+    help: 'certificate for TLS, as PEM',
+    details:
+      'It is for [gRPC, JSON and the library](access.md#who-is-served), ' +
+      "and for [ZooKeeper's protocol](zookeeper.md#security)",
+  }),
+  keyFile: setting(file, null, { help: 'private key of this certificate, as PEM' }),
+  trustedCaFile: setting(file, null, {
+    help: 'require client certificates signed by these authorities',
+    details: 'There are [exceptions](access.md#who-is-served)',
+  }),
+  clientCrlFile: setting(file, null, {
+    help: 'list of [revoked client certificates](../guides/security.md#revoke-a-certificate), as PEM or DER',
+    details: 'A change of the file applies within a second',
+  }),
+  certUsers: setting(yesOrNo, 'yes', {
+    help: "take the common name in a client's certificate as its [user](../guides/security.md)",
+  }),
+  cleartextPasswords: setting(yesOrNo, 'no', {
+    help: 'accept [passwords and tokens](access.md#log-in) from other machines without TLS',
+  }),
+  tokenTtl: setting(duration(1000, 365 * dayMillis), '5m', {
+    help: 'time until an unused [token](access.md#log-in) expires',
+  }),
+  bcryptCost: setting(whole(4, 31), '10', {
+    help: 'cost of new password hashes',
+    details: 'Each step doubles the time of a login',
+  }),
+  auditLog: setting(file, null, {
+    help: 'file for the [audit log](access.md#audit-log): who changed what, as lines of JSON',
+  }),
+};
+
+const monitoring = {
+  metricsListen: setting(listeners(metricsPortDefault), [], {
+    help: 'serve [metrics, health and status](../guides/monitoring.md) over HTTP here',
+    details: '`:9464` is port 9464 on 127.0.0.1',
+  }),
+  metricsTls: setting(yesOrNo, 'no', {
+    help: 'use [TLS](../guides/monitoring.md#tls) at `metrics-listen`, with the certificates for clients',
+  }),
+  logLevel: setting(oneOf('level', ['error', 'warn', 'info', 'debug']), 'info', {
+    help: 'how much to log',
+  }),
+  logFormat: setting(oneOf('format', ['text', 'json']), null, {
+    help: 'format of the [log](cli.md#start)',
+    byDefault: 'text on a terminal, else JSON',
+  }),
+};
+
+const elections = {
+  electionTimeoutMin: setting(duration(10, 600_000), '300ms', {
+    help: 'shortest time without a heartbeat before a follower starts an election',
+    details:
+      'It must be at least 3 times `heartbeat-interval`. ' +
+      'If your servers sometimes pause for longer, raise it on all of them',
+  }),
+  electionTimeoutMax: setting(duration(10, 600_000), '600ms', {
+    help: 'longest time without a heartbeat before a follower starts an election',
+    details: 'Each follower chooses a random time between the shortest and the longest',
+  }),
+  heartbeatInterval: setting(duration(1, 60_000), '50ms', {
+    help: 'time between heartbeats of the leader',
+    details:
+      'When the cluster has had no write or read for 2 s, this time and the election timeouts grow by 200 ms',
+  }),
+  maxMissedHeartbeats: setting(whole(0, 1000), '0', {
+    help: 'raise the election timeout to at least this many heartbeats',
+  }),
+  voters: setting(whole(1, 7), '5', {
+    help: 'maximum number of voters, which must be odd',
+    details: 'The [membership policy](#membership-policy) overrides it',
+  }),
+  stabilisation: setting(duration(0, 3_600_000), '5s', {
+    help: 'how long a new server must be healthy before it can vote',
+    details: 'The policy overrides it',
+  }),
+};
+
+const storage = {
+  memoryBytesMax: setting(size(256 * mebibyte, 1e15), null, {
+    help: '[memory](limits.md#memory-and-disk) from which a server derives its limits',
+    details: 'We advise 512 MiB or more. Use the same value on all servers',
+    byDefault: "the container's limit, or half of the machine's memory",
+  }),
+  stateBytesMax: setting(size(0, 1e15), null, {
+    help: '[quota](limits.md#memory-and-disk) for all stored data; 0: no limit',
+    details:
+      'It includes the history and the records of streams. ' +
+      'A value above half of the disk is lowered to that. ' +
+      "The leader's value applies, so it must fit the smallest disk",
+    byDefault: 'a quarter of the disk',
+  }),
+  recordBytesMax: setting(size(1, commandBytesMax / 2), formatSize(recordBytesMaxDefault), {
+    help: 'largest record or value',
+  }),
+  segmentBytesMax: setting(size(4 * mebibyte, 64 * mebibyte), '64MiB', {
+    help: 'largest size of a [file of the log](data-directory.md)',
+    details: 'It is rounded down to whole MiB, and is less on a small disk',
+  }),
+  snapshotEntries: setting(whole(1, 1e9), '50000', {
+    help: 'most log entries between two [checkpoints](../design/storage.md#checkpoints)',
+  }),
+  catchUpBytes: setting(size(0, 1e15), '512MiB', {
+    help: 'size of the log that is kept for servers that are behind',
+  }),
+  snapshotBytesPerSecond: setting(size(1024, 1e10), '1GiB', {
+    help: 'maximum rate for sending snapshots, to all other servers together',
+  }),
+  scrubBytesPerSecond: setting(size(0, 1e10), '4MiB', {
+    help: 'rate at which files are [checked for damage](data-directory.md#scrubbing); 0: never',
+  }),
+  stateCheck: setting(duration(0, 1e9), '10m', {
+    help: "time between [comparisons of members' data](data-directory.md#states-that-differ); 0: never",
+  }),
+  repair: setting(yesOrNo, 'yes', {
+    help: '[rejoin](../guides/troubleshooting.md#repair) with an empty log if the log is damaged',
+    details: 'With `--no-repair`, such a server exits instead',
+  }),
+};
+
+const backups = {
+  backupTo: setting(location, null, {
+    help: 'where [continuous backups](../guides/backups.md) go: `s3://bucket/prefix`, or a directory',
+    details: 'The bucket or the directory must exist',
+  }),
+  backupEvery: setting(duration(60_000, 31 * dayMillis), '6h', {
+    help: 'time between full backups',
+    details: 'A restore loads the last full backup, and then replays the log that follows it',
+  }),
+  backupRetention: setting(duration(60_000, 3660 * dayMillis), '7d', {
+    help: 'how far back every moment can be restored',
+  }),
+  backupKeyFile: setting(file, null, {
+    help: 'key that [encrypts](../guides/backups.md#encryption) the backups',
+  }),
+  restoreFrom: setting(location, null, {
+    help: 'backups from which empty servers [rebuild a lost cluster](../guides/backups.md#rebuild-a-lost-cluster), once',
+    details: 'A server with this setting never creates an empty cluster',
+  }),
+  restoreTo: setting(pointInTime, null, {
+    help: 'time or revision that `restore-from` restores',
+    byDefault: 'the end of the backups',
+  }),
+};
+
+/** What the add-ons offer to the settings. */
+export const addedSettings: readonly SettingsPart[] = settingsParts;
+
+const { Monitoring: addedMonitoring, ...addedGroups } = Object.fromEntries(
+  addedSettings.map((part) => [part.heading, part.settings]),
+);
+
+/** The settings under their headings in the help and in the reference page. */
+export const settingGroups: Readonly<Record<string, Settings>> = {
+  'Server and cluster': server,
+  Network: network,
+  Security: security,
+  Monitoring: { ...addedMonitoring, ...monitoring },
+  ...addedGroups,
+  'Elections and members': elections,
+  'Storage and memory': storage,
+  Backups: backups,
+};
+
+/** The settings of all parts in a list. */
+type SettingsOf<Parts> = Parts extends readonly [{ settings: infer First }, ...infer Rest]
+  ? First & SettingsOf<Rest>
+  : unknown;
+
+/** All settings, by their names in camel case. */
+export const settings: typeof server &
+  typeof network &
+  typeof security &
+  typeof monitoring &
+  SettingsOf<typeof settingsParts> &
+  typeof elections &
+  typeof storage &
+  typeof backups = Object.assign({}, ...Object.values(settingGroups));
+
+/** The checked value of each setting. Times are milliseconds, and sizes are bytes. */
+export type SettingValues = ValuesOf<typeof settings>;
+
+/** The addresses at which the add-ons have a server serve clients, by the flag that gives them. */
+export function addedListeners(values: object): Readonly<Record<string, readonly string[]>> {
+  return Object.assign({}, ...addedSettings.map((part) => part.listeners?.(values)));
+}
+
+/** Converts a setting's name from camel case to the form in files and flags, such as
+ * `log-level`. */
+export function settingName(name: string): string {
+  return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}
+
+/** A description with only the text of its links, for places outside of docs. */
+export function withoutLinks(markdown: string): string {
+  return markdown.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1');
+}
