@@ -180,8 +180,17 @@ test('docs/WALKS.md names files and functions that exist', () => {
   }
 });
 
-test('docs/ARCHITECTURE.md names directories and files that exist', () => {
-  const page = readFileSync('docs/ARCHITECTURE.md', 'utf8');
+test("docs/ARCHITECTURE.md quotes lines that the counter's test has", () => {
+  const [, quoted = ''] =
+    /```ts\n(.*?)```/s.exec(readFileSync('docs/ARCHITECTURE.md', 'utf8')) ?? [];
+  const source = readFileSync('test/core/counter.test.ts', 'utf8');
+  assert.ok(quoted.length > 0);
+  for (const line of quoted.split('\n')) assert.ok(source.includes(line), line);
+});
+
+test('the architecture and the map name directories and files that exist', () => {
+  const pages = ['docs/ARCHITECTURE.md', 'docs/dev/map.md'];
+  const page = pages.map((path) => readFileSync(path, 'utf8')).join('\n');
   const paths = [...page.matchAll(/`([\w-]+(?:\/[\w.-]+)*)`/g)].map(([, path]) => path as string);
   const own = paths.filter((path) => path.includes('/'));
   assert.ok(own.length > 8, `${own.length} paths`);
