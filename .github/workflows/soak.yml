@@ -21,6 +21,7 @@ jobs:
           - mutants
           - compat,like,lab
           - packages,executable,chart,kubernetes,pods
+          - sim-entities
           - worlds-0
           - worlds-1
     runs-on: ubuntu-24.04

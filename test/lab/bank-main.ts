@@ -1,5 +1,5 @@
 /**
- * A program of entities.long.test.ts, with the library of any release. It hosts the bank of
+ * A program of bank-programs.ts, with the library of any release. It hosts the bank of
  * test/support/client/bank.ts, or calls and checks it.
  */
 

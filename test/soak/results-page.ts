@@ -2,7 +2,7 @@
  * The page on which the small soak records its results. The page is in git, so the steps of one
  * release can run on several commits and machines.
  *
- * Invariant: rows are only added. A failure stays on the page after its step has passed.
+ * Invariant: a step has at most one row, which is its last result.
  */
 
 import * as fs from 'node:fs';
@@ -21,17 +21,23 @@ export class ResultsPage {
 
   /** Whether the last run of a step has passed, on whichever commit. */
   hasPassed({ name }: Step): boolean {
-    const last = this.#lines().findLast((line) => line.startsWith(`| ${name} |`));
-    return last?.split(' | ')[2] === 'passed';
+    const row = this.#lines().find((line) => isRowOf(name, line));
+    return row?.split(' | ')[2] === 'passed';
   }
 
-  /** Adds a row, unless the page has it already. */
-  add({ name }: Step, commit: string, result: Result): void {
+  /** Adds the row of a step at the end of the page, and removes its earlier row. */
+  record({ name }: Step, commit: string, result: Result): void {
+    const others = this.#lines().filter((line) => !isRowOf(name, line));
     const row = tableRow([name, commit.slice(0, 8), ...cellsOf(result)]);
-    if (!this.#lines().includes(row)) fs.appendFileSync(this.#path, `${row}\n`, { flush: true });
+    fs.writeFileSync(this.#path, `${[...others, row].join('\n')}\n`, { flush: true });
   }
 
   #lines(): readonly string[] {
-    return fs.readFileSync(this.#path, 'utf8').split('\n');
+    const text = fs.readFileSync(this.#path, 'utf8').trimEnd();
+    return text === '' ? [] : text.split('\n');
   }
+}
+
+function isRowOf(name: string, line: string): boolean {
+  return line.startsWith(`| ${name} |`);
 }

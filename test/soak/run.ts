@@ -3,7 +3,7 @@
  * It continues where an earlier run on that commit was interrupted (docs/dev/testing.md).
  *
  * Usage: node test/soak/run.ts [NAME-PART …]
- *   --size small  runs the small soak, which also adds each result to a page of the documentation.
+ *   --size small  runs the small soak, which also keeps the last result of each step on a page.
  *                 Unless steps are named, it leaves out those that have passed on any commit
  *   --report      runs nothing, and writes the report. Exit code 0 only if all steps have passed
  */
@@ -111,7 +111,7 @@ async function runSteps({ commit, steps, results, page }: Soak, chosen: readonly
     const result = await results.run(step, options);
     if (result === null) break;
     if (page === null) results.report(commit, steps);
-    else page.add(step, commit, result);
+    else page.record(step, commit, result);
     const outcome = result.failure === null ? 'passed' : `FAILED, ${result.failure}`;
     console.log(`${title}: ${outcome} (${result.minutes.toFixed(1)} min) ${result.counts}`);
   }

@@ -113,32 +113,50 @@ test('one report joins the results of several machines, and passes only with all
   assert.match(read(`soak/${commit}/report.md`), `# Soak of ${commit}\n\npassed: `);
 });
 
-test('the small soak repeats a failed step only after a change, and its page keeps both', () => {
+test('the small soak repeats a failed step only after a change', () => {
   commitFile(resultsPagePath, '');
   const makefile = (code: number) => `sim:\n\t@echo 500 runs passed; exit ${code}\n`;
   const failing = commitFile('Makefile', makefile(1)).slice(0, 8);
   const runWorlds = () => soakCommand('--size=small', 'worlds-00');
   const rows = () => read(resultsPagePath).match(/^\| \S+ \| \w+ \| [*\w]+/gm);
   assert.match(runWorlds(), /^1 .*incomplete: .*worlds-00/s);
+  assert.equal(rows(), [`| worlds-00 | ${failing} | **failed**`]);
   commitFile(resultsPagePath, read(resultsPagePath));
   assert.not.match(runWorlds(), 'its output is in');
   const fixed = commitFile('Makefile', makefile(0)).slice(0, 8);
   assert.match(runWorlds(), /^0 .*incomplete: (?!.*worlds-00)/s);
-  assert.equal(rows(), [
-    `| worlds-00 | ${failing} | **failed**`,
-    `| worlds-00 | ${fixed} | passed`,
-  ]);
+  assert.equal(rows(), [`| worlds-00 | ${fixed} | passed`]);
 });
 
-test('on the page, the last run of a step decides', async () => {
+test('the page keeps its text, and only the last result of each step', async () => {
   const path = join(directory, 'page.md');
-  fs.writeFileSync(path, '');
-  const [page, step] = [new ResultsPage(path), { name: 'a', command: 'true' }];
+  fs.writeFileSync(path, '# Results\n\n| step | commit |\n');
+  const page = new ResultsPage(path);
+  const step = { name: 'a', command: 'true' };
+  const other = { name: 'a-2', command: 'true' };
   const passed = (await run(step)) as Result;
-  page.add(step, 'c0', passed);
+  page.record(step, 'c0', passed);
+  page.record(other, 'c0', passed);
   assert.is(page.hasPassed(step), true);
-  page.add(step, 'c1', { ...passed, failure: 'it ended with code 1' });
-  assert.is(page.hasPassed(step), false);
+  page.record(step, 'c1', { ...passed, failure: 'it ended with code 1' });
+  assert.equal([page.hasPassed(step), page.hasPassed(other)], [false, true]);
+  const lines = read('page.md').split('\n');
+  assert.equal(
+    lines.map((line) => line.split(' | ', 2).join(' | ')),
+    ['# Results', '', '| step | commit |', '| a-2 | c0', '| a | c1', ''],
+  );
+});
+
+test('each file that a step names exists, and each filter chooses a test file', () => {
+  const files = fs.readdirSync('test', { recursive: true, encoding: 'utf8' });
+  const testFiles = files.filter((file) => file.endsWith('.test.ts'));
+  for (const { command } of [...stepsOf('0000'), ...stepsOf('0000', 'small')]) {
+    for (const path of command.match(/\btest\/\S+/g) ?? []) assert.ok(fs.existsSync(path), path);
+    for (const filter of /make test.* ONLY=(\S+)/.exec(command)?.[1]?.split(',') ?? []) {
+      const isFound = testFiles.some((file) => file.includes(filter));
+      assert.ok(isFound, filter);
+    }
+  }
 });
 
 test('the small soak has every kind of step, and 2,000 worlds', () => {
@@ -167,7 +185,8 @@ test('the shards of a suite have each item once, and do not reach its children',
 test('each commit has 10,000 worlds of its own', () => {
   const seedsOf = (commit: string): readonly number[] =>
     stepsOf(commit).flatMap(({ command }) => {
-      const [, first = 0, length = 0] = /SEED=(\d+) COUNT=(\d+)/.exec(command)?.map(Number) ?? [];
+      const [, first = 0, length = 0] =
+        /sim SEED=(\d+) COUNT=(\d+)/.exec(command)?.map(Number) ?? [];
       return Array.from({ length }, (_, at) => first + at);
     });
   assert.is(new Set(seedsOf('00a0')).size, 10_000);

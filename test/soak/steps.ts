@@ -23,6 +23,9 @@ export type Size = 'full' | 'small';
  * runs 20 in a minute. */
 const worlds = { steps: { full: 20, small: 4 }, each: 500 };
 
+/** The same for the worlds of entities, of which such a machine runs 17 in a minute. */
+const entityWorlds = { steps: { full: 8, small: 1 }, each: 250 };
+
 /** Lower seeds are for the CI and for runs by hand. */
 const firstSeedMin = 10_000_000;
 
@@ -72,6 +75,18 @@ function worldsOf(commit: string, size: Size): readonly Step[] {
   }));
 }
 
+function entityWorldsOf(commit: string, size: Size): readonly Step[] {
+  const { steps, each } = entityWorlds;
+  const first = firstSeedMin + numberOf(commit) * steps.full * each;
+  const file = 'test/sim/scenarios/entity-worlds.long.test.ts';
+  return Array.from({ length: steps[size] }, (_, at) => ({
+    name: `sim-entities-${at + 1}`,
+    command: `SEED=${first + at * each} COUNT=${each} node ${file}`,
+    counts: (output) => ofOneFile(output) && `${each} worlds`,
+    tools: [],
+  }));
+}
+
 /** An hour of faults. As one step, it would take longer than that. */
 function outsideOf(commit: string): readonly Step[] {
   return [1, 2].map((half) => ({
@@ -106,16 +121,27 @@ const testFiles: Readonly<Record<Size, readonly Step[]>> = {
     testStep('small-memory', `make test-long ${strictly} ONLY=small-memory`),
     testStep('formats', `make test-long ${strictly} ONLY=process/upgrade,samples/files`),
     testStep('lab-tests', 'make lab'),
+    // `long-tests` runs these files with few seeds, and in the full soak with all.
+    testStep(
+      'sim-programs',
+      `SOAK=1 make test-long ${strictly} ONLY=scenarios/programs,scenarios/fleet-worlds`,
+    ),
   ],
 };
 
 /** The steps for a commit, by its hash. Those that find most for their time come first. */
 export function stepsOf(commit: string, size: Size = 'full'): readonly Step[] {
   const [steadySeconds, comparedCalls] = size === 'full' ? [600, 100_000] : [120, 10_000];
+  const faultRounds = size === 'full' ? 20 : 4;
   return [
     { name: 'code', command: 'make -k check-code site' },
     ...testFiles[size],
     ...outsideOf(commit),
+    testStep(
+      'lab-entities',
+      `SOAK=1 ROUNDS=${faultRounds} make test-long ${strictly} ONLY=lab/entity-faults`,
+    ),
+    ...entityWorldsOf(commit, size),
     ...inShards(2, { name: 'mutants', command: 'make mutants', counts: ofMutants }),
     ...inShards(3, { name: 'compat', command: 'make compat', counts: ofPrograms }),
     { name: 'lab-zones', command: 'make lab SCENARIO=zones' },
