@@ -76,7 +76,9 @@ test('every link leads to a page and a heading that exist', () => {
 test('the package has the manual, and no page for contributors', () => {
   const manual = ['docs/deploy', 'docs/examples', ...indexed];
   const others = pages.filter((page) => isShipped(page) !== manual.includes(dirname(page)));
-  assert.equal(others.sort(), ['CHANGELOG.md', 'README.md', 'SECURITY.md', 'docs/README.md']);
+  // The README and the design link to the walks.
+  const beside = ['CHANGELOG.md', 'README.md', 'SECURITY.md', 'docs/README.md', 'docs/WALKS.md'];
+  assert.equal(others.sort(), beside);
 });
 
 test('a page in the package links only to files in the package', () => {
@@ -86,6 +88,14 @@ test('a page in the package links only to files in the package', () => {
   assert.ok(links.length > 100, `${links.length} links`);
   const outside = links.filter(({ target }) => !isShipped(target));
   assert.is(outside.map(({ name }) => name).join('\n'), '');
+});
+
+test('the README and the page on the design lead to the walks of a join and of a failover', () => {
+  for (const page of ['README.md', 'docs/design/cluster.md']) {
+    const links = linksOf(page, readFileSync(page, 'utf8'));
+    const anchors = links.flatMap(({ target, anchor }) => (target === 'docs/WALKS.md' ? anchor : []));
+    for (const walk of ['a-join', 'a-failover']) assert.ok(anchors.includes(walk), `${page} ${walk}`);
+  }
 });
 
 test('the indexes for users and for contributors list each of their pages', () => {
