@@ -1,5 +1,5 @@
 /**
- * `make bench`: the figures for queues and for the limits of size in test/bench/capacity.md. It
+ * `make bench`: the figures for queues and for the limits of size (test/bench/capacity.md). It
  * needs only Quorate. Exit code 0 when everything was measured, whatever the figures.
  *
  * Settings, from the environment: ONLY=queue,watches,leases,index,join,stream,reactions; SECONDS of

@@ -3,7 +3,7 @@
  * sends grows at most with the number of servers, and for a read not at all. The time until all
  * notice a membership change or a death grows at most with the logarithm of the servers.
  *
- * It prints the rows of the table in test/bench/capacity.md:
+ * This prints the figures that test/bench/capacity.md describes:
  *   MANY_SERVERS=5,25,50,100,205 node test/sim/scenarios/many-servers.long.test.ts
  */
 // time limit: 1800 s
