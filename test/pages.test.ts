@@ -93,8 +93,11 @@ test('a page in the package links only to files in the package', () => {
 test('the README and the page on the design lead to the walks of a join and of a failover', () => {
   for (const page of ['README.md', 'docs/design/cluster.md']) {
     const links = linksOf(page, readFileSync(page, 'utf8'));
-    const anchors = links.flatMap(({ target, anchor }) => (target === 'docs/WALKS.md' ? anchor : []));
-    for (const walk of ['a-join', 'a-failover']) assert.ok(anchors.includes(walk), `${page} ${walk}`);
+    const anchors = links.flatMap(({ target, anchor }) =>
+      target === 'docs/WALKS.md' ? anchor : [],
+    );
+    for (const walk of ['a-join', 'a-failover'])
+      assert.ok(anchors.includes(walk), `${page} ${walk}`);
   }
 });
 
