@@ -2,6 +2,7 @@
  * Programs that have joined send broadcasts and calls, while they and their servers come and go: in
  * order, and by faults that each seed draws. message-checker.ts has the promises.
  */
+// time limit: 600 s
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
