@@ -108,7 +108,8 @@ test('servers report their roles, and clients of followers do not notice a new l
       const clients = await Promise.all(peers.map((address) => ZkClient.connect(address)));
       const at = servers.findIndex((server) => server.status().self.role === 'leader');
       const [writer, watcher] = clients.toSpliced(at, 1) as [ZkClient, ZkClient];
-      await checkMonitoring(peers[at] ?? '', watcher);
+      // This may leave a watch behind, whose event must not count among those of the watcher.
+      await checkMonitoring(peers[at] ?? '', writer);
       await writer.call({ op: 'create', path: '/a', flags: 1 });
       await watcher.call({ op: 'sync', path: '/' });
       await watcher.call({ op: 'addWatch', path: '/a', type: 0 });

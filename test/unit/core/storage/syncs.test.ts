@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 
 test("no other file of a server or of its child processes uses Node's calls", () => {
-  const files = globSync('src/{api,server,storage,transport,tools/backup}/**/*.ts');
+  const files = globSync('src/{core,service/{api,server,tools/backup}}/**/*.ts');
   const direct = /\bf(?:data)?sync(?:Sync)?\(|\bflush: true|\bdatasync\(/;
   const withoutComments = (file: string) =>
     readFileSync(file, 'utf8').replace(/\/\*.*?\*\/|\/\/[^\n]*/gs, '');

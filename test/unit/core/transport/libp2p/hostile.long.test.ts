@@ -1,6 +1,6 @@
 /**
  * Unknown peers on the port: garbage, silence, half handshakes, and libp2p nodes that prove a key
- * and then break every rule (CHECKS 44, 45, 49, 50). After each, nothing was told to the owner,
+ * and then break every rule. After each, nothing was told to the owner,
  * nothing was thrown past everyone, and an honest peer is still linked.
  */
 

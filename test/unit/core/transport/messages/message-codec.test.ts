@@ -134,7 +134,7 @@ for (const [name, value] of wrong) {
   });
 }
 
-test('counts and lengths that lie are rejected (CHECKS 45)', () => {
+test('counts and lengths that lie are rejected', () => {
   const whole = encodeMessage(append([entry(6, 2), entry(7, 3)]));
   const lies = [0, 1, 3, appendEntriesMax, appendEntriesMax + 1, 2 ** 31, 2 ** 32 - 1];
   for (const lie of lies) {
