@@ -57,6 +57,9 @@ const consoleFolder = new URL('../src/addons/console', import.meta.url);
 const embedded = {
   ...(fs.existsSync(consoleFolder) && { 'console-files.js': withResults }),
   'program-version.js': withResults,
+  // File tracers, such as that of Next.js, find the file only in this form.
+  'program-file.js': () =>
+    "export const programFile = () => new URL('../../bin/quorate.js', import.meta.url);",
   'helper-sources.js': withResults,
   'guard-source.js': withResults,
   // An import, because the list of licences is made from the inputs of the bundle.

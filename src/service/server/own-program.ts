@@ -5,12 +5,8 @@
 import { isSea } from 'node:sea';
 import { fileURLToPath } from 'node:url';
 import { startNode } from '../../core/storage/store/start-helper.ts';
+import { programFile } from './program-file.ts';
 
-/** Node's arguments before those of `quorate`: the program file. The single executable has none. */
-const ownProgram: readonly string[] = isSea()
-  ? []
-  : [fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url))];
-
-/** Runs `quorate` with these arguments, in a new process. */
+/** Runs `quorate` with these arguments, in a new process. The single executable needs no file. */
 export const startOwnProgram: typeof startNode = (args, options) =>
-  startNode([...ownProgram, ...args], options);
+  startNode(isSea() ? args : [fileURLToPath(programFile()), ...args], options);
