@@ -6,11 +6,12 @@
  * after a run that has failed, and with the storage after a commit that has failed.
  */
 
-import { QuorateError } from '../../core/base/errors.ts';
+import { hasCode } from '../../core/base/errors.ts';
 import { type Failure, failureOf } from '../../service/client/fleet/handlers.ts';
 import { contextOf, contextOfLoad } from './context.ts';
 import { EntityLock } from './entity-lock.ts';
 import type { HostDeps } from './host-deps.ts';
+import { SelfCall } from './last-errors.ts';
 import { OutputGate } from './output-gate.ts';
 import type { OwnedShard } from './owned-shard.ts';
 import { notHere, type Outcome, type Transaction } from './protocol.ts';
@@ -18,9 +19,7 @@ import { Run, type RunEnd, type Scene, type Task } from './run.ts';
 import { Storage } from './storage.ts';
 import { TimerLock } from './timer-lock.ts';
 
-/** A run that makes others wait for this long is reported, milliseconds: the default time limit of
- * a call. */
-const slowMillis = 30_000;
+const heldBackFault = 'it is held back, because hosts have crashed';
 
 /** How a run has ended, before anything is stored. */
 export interface Ended {
@@ -47,7 +46,6 @@ export class Activation {
   #timers: TimerLock | undefined;
   #scene: Scene | null = null;
   #loaded: { readonly state: never } | null = null;
-  #reported: Run | null = null;
   #work = 0;
   #idleSince = 0;
   #isWatchingIdleness = false;
@@ -109,7 +107,7 @@ export class Activation {
     using marked = mark ? await suspects.mark(mark, this.shard.store, transaction.isSuspect) : null;
     if (mark && marked === null) {
       const failed = heldBack(run);
-      errors.failed(this.id, task, failed);
+      errors.failed(this.id, task, failed, { fault: heldBackFault });
       return { run, outcome: { failed, isHeldBack: true } };
     }
     if (this.shard.lock.signal.aborted) return { run, outcome: notHere };
@@ -133,19 +131,10 @@ export class Activation {
     run.draft.undo();
     run.branch?.undo();
     const thrown = 'thrown' in end ? end.thrown : undefined;
-    if ('failed' in outcome) errors.failed(this.id, task, outcome.failed, thrown);
+    if ('failed' in outcome) {
+      errors.failed(this.id, task, outcome.failed, { thrown, fault: faultOf(run, end) });
+    }
     return { run, outcome, thrown };
-  }
-
-  /** Names the current run in `onError`, once, if it has made callers wait for long. */
-  reportSlowRun(): void {
-    const { run } = this;
-    if (run === null || run === this.#reported) return;
-    const millis = run.ageMillis;
-    if (millis < slowMillis) return;
-    this.#reported = run;
-    const message = `${run.subject} has run for ${millis} ms, and other calls wait for it`;
-    this.deps.warn(new QuorateError('OVERLOADED', message));
   }
 
   /** Drops the state. The next run calls `load`. */
@@ -224,6 +213,13 @@ export class Activation {
     const { definition, report } = this.deps;
     if (definition.unload !== undefined) Promise.try(definition.unload, state).catch(report);
   }
+}
+
+/** What the library knows to be wrong with a run that has failed; undefined: nothing. */
+function faultOf({ branch }: Run, end: RunEnd): string | undefined {
+  if ('aborted' in end && hasCode(end.aborted, 'TIMEOUT')) return 'it has reached its time limit';
+  if ('thrown' in end && end.thrown instanceof SelfCall) return 'it has awaited its own entity';
+  return branch?.isHeldBack ? heldBackFault : undefined;
 }
 
 function heldBack({ subject }: Run): Failure {

@@ -96,7 +96,7 @@ export const takes = {
   ringEntity: call({
     set: setName,
     id: entityId,
-    options: optionsOf<RingEntityOptions>()({ ...limits, failed: v.optional(flag, false) }),
+    options: optionsOf<RingEntityOptions>()({ ...limits, due: v.optional(flag, false) }),
   }),
   reloadEntity: ofEntity,
   deleteEntity: ofEntity,

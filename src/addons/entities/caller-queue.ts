@@ -175,7 +175,6 @@ export class CallerQueue implements Caller {
    * messages of all entities. */
   #closeWhenLate(): void {
     const { clock } = this.entity.deps.core;
-    this.entity.reportSlowRun();
     this.#lateTimer?.cancel();
     const leftMillis = this.request.notAfter - clock.monotonicMillis();
     this.#lateTimer = clock.after(leftMillis + 1, () => {

@@ -12,6 +12,7 @@ import type { ClientCore } from '../../service/client/core.ts';
 import { failureError } from '../../service/client/fleet/sends.ts';
 import { decodeValue } from '../../service/client/support/structured.ts';
 import { waitsForItself } from './deadlocks.ts';
+import { SelfCall } from './last-errors.ts';
 import { withGrant } from './method-topics.ts';
 import type { Ask, Final } from './open-call.ts';
 import type { Router } from './router.ts';
@@ -25,18 +26,21 @@ export function callEntity(router: Router, askOf: () => Ask): Promise<unknown> {
   }
   const result: Promise<unknown> = callFrom(run, router, askOf)
     .then(resultOf)
-    .catch((error) => {
+    .catch(function rethrow(error) {
       // A method with several calls awaits only the first that fails. The other rejections, and
       // that of a call which nobody awaits, must not end the process.
       if (run.state === 'failed' || run.branch?.stopped.aborted || error instanceof SelfCall) {
         result.catch(() => {});
+      } else if (error instanceof QuorateError) {
+        // The stack then begins where the method awaits the call, and not in the library.
+        for (const own of [error, error.cause]) {
+          if (own instanceof Error) Error.captureStackTrace(own, rethrow);
+        }
       }
       throw error;
     });
   return result;
 }
-
-class SelfCall extends QuorateError {}
 
 async function callFrom(run: Run, router: Router, askOf: () => Ask): Promise<Final> {
   const { core, names } = router.deps;

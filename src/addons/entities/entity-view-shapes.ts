@@ -54,7 +54,7 @@ export interface EntityFailure {
 
 /** An alarm or a send that has not run yet, or has not succeeded. */
 export interface EntityTimer {
-  /** When it runs next; null: as soon as it can. */
+  /** When it runs next, milliseconds since 1970. Null: it is a send that runs as soon as it can. */
   readonly at: number | null;
   /** How often it has failed in a row. */
   readonly failures: number;
@@ -117,7 +117,7 @@ export interface EntityView {
   /** The keys of the cluster that somebody has overwritten with bytes which the library cannot
    * decode. The other fields leave them out. */
   readonly damagedKeys: readonly string[];
-  readonly alarm: EntityTimer | null;
+  readonly alarm: (EntityTimer & { readonly at: number }) | null;
   /** The sends to this entity: at most 100, the failing ones first. */
   readonly sends: readonly EntitySend[];
   readonly sendCount: number;
@@ -132,9 +132,9 @@ export interface EntityView {
 
 /** Options of `ringEntity`. */
 export interface RingEntityOptions extends CallOptions {
-  /** Runs only the alarm and the sends that have failed or are held back. Without this option,
-   * those that are due in a month run too. @default false */
-  readonly failed?: boolean | undefined;
+  /** Runs only the alarm and the sends that are due, have failed or are held back. Without this
+   * option, those that are due in a month run too. @default false */
+  readonly due?: boolean | undefined;
 }
 
 /** What `ringEntity` has run. */

@@ -6,7 +6,8 @@
  */
 
 import type { Clock } from '../../core/base/clock.ts';
-import type { QuorateError } from '../../core/base/errors.ts';
+import { QuorateError } from '../../core/base/errors.ts';
+import { oneLine } from '../../core/base/text/one-line.ts';
 import type { Failure } from '../../service/client/fleet/handlers.ts';
 import { failureError } from '../../service/client/fleet/sends.ts';
 import type { EntityFailure, EntityRun, EntityView } from './entity-view-shapes.ts';
@@ -18,8 +19,11 @@ const entitiesMax = 1000;
  * fit into the row of a send. */
 const textLengthMax = 4096;
 
-/** For how long a failed call counts as a problem of its entity, milliseconds. */
+/** For how long the fault of a call counts as a problem of its entity, milliseconds. */
 const failingMillis = 300_000;
+
+/** The longest text of a bug in the list of stuck entities, bytes. */
+const reasonBytesMax = 200;
 
 /** A method's bugs are reported once in this time, milliseconds. Each call may hit the same one. */
 const quietMillis = 10_000;
@@ -31,12 +35,30 @@ const bugs = [TypeError, ReferenceError, RangeError, SyntaxError];
  * bundler has renamed those, the stack stays whole. */
 const libraryFrames = /\n +at (?:async )?\w+\.invoke \(.*\n +at (?:async )?#invoke \([\s\S]*/;
 
+/** The error of a method that awaits a call of its own entity. */
+export class SelfCall extends QuorateError {}
+
 type Task = Pick<EntityRun, 'kind' | 'method'>;
+
+/** Why a run has failed. */
+interface Cause {
+  /** What the program has thrown. */
+  readonly thrown?: unknown;
+  /** What the library knows to be wrong, in words. */
+  readonly fault?: string | undefined;
+}
+
+/** A failure of a call that cannot be its method's way to refuse. */
+interface Fault {
+  readonly method: string;
+  readonly reason: string;
+  readonly at: number;
+}
 
 interface Kept {
   readonly error: EntityFailure;
-  /** The method, if a call has failed, and no later call of that method has returned. */
-  failing: string | null;
+  /** The latest fault, until its method ends without one. Another method's refusal leaves it. */
+  fault: Fault | null;
   readonly task: Task;
   /** Whether a later run of the same kind and method has returned. */
   hasRecovered: boolean;
@@ -61,23 +83,28 @@ export class LastErrors {
     return { lastError: error, hasRecovered };
   }
 
-  /** The entities whose last call of a method has failed recently, each with that method. */
-  *failing(): Generator<readonly [id: string, method: string]> {
+  /** The entities whose last call of a method has recently shown a fault. */
+  *failing(): Generator<readonly [id: string, fault: Fault]> {
     const since = this.#clock.wallMillis() - failingMillis;
-    for (const [id, { error, failing }] of this.#kept) {
-      if (failing !== null && error.at >= since) yield [id, failing];
+    for (const [id, { fault }] of this.#kept) {
+      if (fault !== null && fault.at >= since) yield [id, fault];
     }
   }
 
-  failed(id: string, { kind, method }: Task, failure: Failure, thrown?: unknown): void {
+  failed(id: string, { kind, method }: Task, failure: Failure, cause: Cause): void {
+    const { thrown } = cause;
     shortenStack(thrown);
     const error = recordOf(failure, thrown, this.#clock);
+    const isBug = bugs.some((bug) => thrown instanceof bug);
+    const reason = isBug ? bugText(failure) : cause.fault;
+    let fault = this.#kept.get(id)?.fault ?? null;
+    if (fault?.method === method) fault = null;
+    if (kind === 'call' && method !== null && reason) fault = { method, reason, at: error.at };
     this.forget(id);
-    const failing = kind === 'call' ? method : null;
-    this.#kept.set(id, { error, failing, task: { kind, method }, hasRecovered: false });
+    this.#kept.set(id, { error, fault, task: { kind, method }, hasRecovered: false });
     if (this.#kept.size > entitiesMax) this.forget(this.#kept.keys().next().value as string);
     // timed-tasks.ts reports each failure of an alarm or a send.
-    if (kind !== 'call' || !bugs.some((bug) => thrown instanceof bug)) return;
+    if (kind !== 'call' || !isBug) return;
     const now = this.#clock.monotonicMillis();
     if (now - (this.#reportedAt.get(method) ?? Number.NEGATIVE_INFINITY) < quietMillis) return;
     this.#reportedAt.set(method, now);
@@ -86,9 +113,9 @@ export class LastErrors {
 
   returned(id: string, { kind, method }: Task): void {
     const kept = this.#kept.get(id);
-    if (kept === undefined || kept.task.method !== method) return;
-    kept.failing = null;
-    kept.hasRecovered ||= kept.task.kind === kind;
+    if (kept === undefined) return;
+    if (kept.fault?.method === method) kept.fault = null;
+    kept.hasRecovered ||= kept.task.method === method && kept.task.kind === kind;
   }
 
   forget(id: string): void {
@@ -111,6 +138,10 @@ export function reportOf(failure: Failure, thrown: unknown): QuorateError {
   }
   if (thrown !== undefined) error.cause = thrown;
   return error;
+}
+
+function bugText({ cause, message }: Failure): string {
+  return oneLine(cause ? `${cause.name}: ${cause.message}` : message, reasonBytesMax);
 }
 
 /** Most frames of an error in a method are the library's, and would bury the program's own. */

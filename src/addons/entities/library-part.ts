@@ -137,7 +137,7 @@ export class EntityCalls {
    * turn keeps its time.
    * @param set the name of the set
    * @param id the id of the entity
-   * @param options with `failed`, only what has failed or is held back runs. Use that outside tests
+   * @param options with `due`, only what is due or has failed runs. Use that outside tests
    * @throws HANDLER_FAILED if one has failed, after the others have run; CONFLICT if the entity
    *   stays busy for most of the time limit.
    * @example
@@ -146,8 +146,8 @@ export class EntityCalls {
    */
   async ringEntity(set: string, id: string, options?: RingEntityOptions): Promise<Rung> {
     const place = placeOf(set, id);
-    const { failed, ...limits } = takes.ringEntity.options(options);
-    return this.#ask(place, { op: failed ? 'retry' : 'ring' }, limits);
+    const { due, ...limits } = takes.ringEntity.options(options);
+    return this.#ask(place, { op: due ? 'ringDue' : 'ring' }, limits);
   }
 
   /**

@@ -7,6 +7,7 @@
 
 import type { Clock, Timer } from '../../core/base/clock.ts';
 import { QuorateError } from '../../core/base/errors.ts';
+import { oneLine } from '../../core/base/text/one-line.ts';
 import type { Failure } from '../../service/client/fleet/handlers.ts';
 import { AbortWatch, abortReason } from '../../service/client/support/abort.ts';
 import type { entityTakes } from './arguments.ts';
@@ -40,6 +41,13 @@ export interface Maker {
   readonly isNested: boolean;
 }
 
+/** The calls of one caller to one entity, which run in their order. */
+export interface Line {
+  readonly calls: Set<OpenCall>;
+  /** The method of the first call that was sent and given up since the last outcome. */
+  givenUp: string | null;
+}
+
 /** An outcome that needs no repeat of the call. */
 export type Final = Exclude<Outcome, { again: unknown }>;
 
@@ -55,9 +63,10 @@ export class OpenCall {
   readonly outcome: Promise<Final>;
   readonly trail = new Trail();
   number = 0;
+  line: Line | null = null;
   isOpen = true;
   /** Why the call has no outcome yet. */
-  trouble: Failure = { code: 'OVERLOADED', message: 'earlier calls of this entity have not ended' };
+  trouble: Failure = unsent;
   /** The owner that has the call now; null: no attempt is under way. */
   sentTo: Held | null = null;
   /** The first owner that has got the call and given no outcome; null: there is none. */
@@ -122,7 +131,8 @@ export class OpenCall {
     // A busy entity says so just before the time is over, and the repeat may still be on its way.
     const isBusy = this.trouble.message.startsWith(busyMark);
     if (this.sentTo !== null && !isBusy) this.trouble = unanswered;
-    const { code, message } = this.trouble;
+    const { code } = this.trouble;
+    const message = this.#troubleText();
     const nothing = `the call of ${this.#subject()} did nothing: ${message}`;
     this.#stop(
       this.#mayBeStored ? this.#doubt('TIMEOUT', message) : new QuorateError(code, nothing),
@@ -134,6 +144,16 @@ export class OpenCall {
   strand(): void {
     this.#cutMaker();
     this.giveUp();
+  }
+
+  /** A call without any answer may only have waited behind an earlier one, which is then named. */
+  #troubleText(): string {
+    const { trouble, line } = this;
+    const [first] = line?.calls ?? [];
+    const earlier = line?.givenUp ?? (first === this ? undefined : first?.ask.method);
+    if (earlier === undefined || ![unsent, unanswered].includes(trouble)) return trouble.message;
+    const call = `an earlier call of "${oneLine(earlier, 64)}" has had no answer`;
+    return `${call}, and that method may still be running; ${hint}`;
   }
 
   get #mayBeStored(): boolean {
@@ -179,8 +199,13 @@ export class OpenCall {
   }
 }
 
+const hint = 'see "quorate entities show"';
+
+/** The trouble of a call before its first attempt. */
+const unsent: Failure = { code: 'OVERLOADED', message: 'its time was over before it could leave' };
+
 /** The trouble of an attempt that has had no reply. */
 export const unanswered: Failure = {
   code: 'TIMEOUT',
-  message: 'its owner has not answered; see "quorate entities show"',
+  message: `it has had no answer, and the method may still be running; ${hint}`,
 };

@@ -123,7 +123,10 @@ async function commit(entity: Activation, task: OutermostTask, ended: Ended): Pr
     return outcome;
   } catch (error) {
     const refused = outcomeOfCommit(error, entity, run);
-    if ('failed' in refused) entity.deps.errors.failed(entity.id, task, refused.failed);
+    if ('failed' in refused) {
+      const fault = `the cluster has refused its commit with ${refused.failed.code}`;
+      entity.deps.errors.failed(entity.id, task, refused.failed, { fault });
+    }
     return refused;
   } finally {
     entity.shard.onAlarm(run.draft.alarmAt);

@@ -15,7 +15,7 @@ import type { ShardSet } from '../shards/shard-set.ts';
 import type { ShardOwner } from '../shards/shard-shapes.ts';
 import { type Attempt, Attempts } from './attempts.ts';
 import type { Names } from './names.ts';
-import { type Ask, type Final, type Maker, OpenCall, unanswered } from './open-call.ts';
+import { type Ask, type Final, type Line, type Maker, OpenCall, unanswered } from './open-call.ts';
 import { type Outcome, windowMillisMax } from './protocol.ts';
 import { currentRun } from './run.ts';
 
@@ -52,10 +52,9 @@ export interface RouterDeps {
 }
 
 /** The open calls of one caller to one entity. */
-interface CallQueue {
+interface CallQueue extends Line {
   readonly caller: string;
   readonly shard: number;
-  readonly calls: Set<OpenCall>;
   /** The fencing token of the owner that was last tried; 0: there was no owner. */
   token: number;
   /** The calls of the attempt that is under way; null: the queue pauses. */
@@ -98,9 +97,11 @@ export class Router {
     const queue = known ?? newQueue(caller, shards.shardOf(ask.id));
     this.#number += 1;
     call.number = this.#number;
+    call.line = queue;
     queue.calls.add(call);
     call.onStopped = () => {
       queue.calls.delete(call);
+      if (call.trail.hasBegun) queue.givenUp ??= ask.method;
       if (queue.sent?.every(({ isOpen }) => !isOpen) ?? queue.calls.size === 0) queue.interrupt();
     };
     // What the client starts for this call must not count as code of the calling method.
@@ -168,6 +169,7 @@ export class Router {
         call.missed(trouble, owner.token);
       } else {
         queue.calls.delete(call);
+        queue.givenUp = null;
         call.settle(outcome);
       }
     }
@@ -208,5 +210,13 @@ export class Router {
 }
 
 function newQueue(caller: string, shard: number): CallQueue {
-  return { caller, shard, calls: new Set(), token: 0, sent: null, interrupt: () => {} };
+  return {
+    caller,
+    shard,
+    calls: new Set(),
+    givenUp: null,
+    token: 0,
+    sent: null,
+    interrupt: () => {},
+  };
 }

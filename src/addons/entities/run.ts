@@ -8,6 +8,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { hash } from 'node:crypto';
+import type { Timer } from '../../core/base/clock.ts';
 import { invalidInput, QuorateError } from '../../core/base/errors.ts';
 import { Branch } from './branch.ts';
 import type { Change } from './changes.ts';
@@ -21,6 +22,9 @@ import type { Carrier } from './traces.ts';
 
 /** The run to which the running code belongs. It may have ended, if the code runs in a timer. */
 export const currentRun = new AsyncLocalStorage<Run>();
+
+/** A run that lasts this long is reported, milliseconds: the default time limit of a call. */
+const slowMillis = 30_000;
 
 /** A call, an alarm or a send. It may need several runs. */
 export interface Task {
@@ -88,6 +92,8 @@ export class Run {
   readonly #aborted = Promise.withResolvers<RunEnd>();
   #signals: { readonly own: AbortController; readonly any: AbortSignal } | undefined;
   #abortion: { readonly aborted: unknown } | null = null;
+  /** Waits for the report of a slow run, and then for the time limit. */
+  #timer: Timer | undefined;
   /** How often the run has made each call. */
   #made: Map<string, number> | undefined;
 
@@ -144,14 +150,13 @@ export class Run {
   /** Runs the program's code, and waits for its calls. Never rejects. */
   async execute(code: () => Promise<Uint8Array>): Promise<RunEnd> {
     const { core, definition } = this.scene.deps;
-    const timer = core.clock.after(definition.runMillisMax, () => {
-      const advice = 'it has stored nothing; make it shorter, or raise runMillisMax';
-      const message = `it has not ended within ${definition.runMillisMax} ms: ${advice}`;
-      this.abort(new QuorateError('TIMEOUT', message));
-    });
+    this.#timer =
+      definition.runMillisMax > slowMillis
+        ? core.clock.after(slowMillis, () => this.#becameSlow())
+        : core.clock.after(definition.runMillisMax, () => this.#timeOut());
     const end = await Promise.race([this.#invoke(code), this.#aborted.promise]);
     if (this.branch !== null) await this.branch.settled();
-    timer.cancel();
+    this.#timer.cancel();
     this.hasEnded = true;
     return this.#abortion ?? end;
   }
@@ -189,6 +194,22 @@ export class Run {
       hash('sha256', `${this.#callIdOf(task)}\n${call}\n${number}`, 'base64url');
     const { name, formerName } = this.task;
     return { once: within(name), formerOnce: formerName && within(formerName) };
+  }
+
+  #becameSlow(): void {
+    const { core, definition, warn } = this.scene.deps;
+    const { subject, ageMillis } = this;
+    const leftMillis = Math.max(0, definition.runMillisMax - ageMillis);
+    this.#timer = core.clock.after(leftMillis, () => this.#timeOut());
+    const message = `${subject} has run for ${ageMillis} ms, and keeps its entity busy`;
+    warn(new QuorateError('OVERLOADED', `${message}; see "quorate entities show"`));
+  }
+
+  #timeOut(): void {
+    const { runMillisMax } = this.scene.deps.definition;
+    const advice = 'it has stored nothing; make it shorter, or raise runMillisMax';
+    const message = `it has not ended within ${runMillisMax} ms: ${advice}`;
+    this.abort(new QuorateError('TIMEOUT', message));
   }
 
   #callIdOf(task: string): string {

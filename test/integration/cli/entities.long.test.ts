@@ -65,13 +65,10 @@ test('the drill: an order hangs, an alarm throws, and a send names no method', (
 
     assert.match(await quorate('cancel orders 17'), /^cancelled the call of "ship"/);
     assert.is((await shipping).code, 'HANDLER_FAILED');
-    assert.match(
-      await quorate('ring orders 23 --failed'),
-      /^error: the alarm .* failed: no address$/,
-    );
+    assert.match(await quorate('ring orders 23 --due'), /^error: the alarm .* failed: no address$/);
     isFixed = true;
     assert.match(await quorate('ring orders 23'), /^(ran the alarm|no alarm and no send waits)$/);
-    assert.is(await quorate('ring orders 23 --failed'), 'no alarm and no send has failed');
+    assert.is(await quorate('ring orders 23 --due'), 'no alarm and no send is due');
     assert.is(await quorate('drop orders 5 typo'), 'deleted 1 send');
     assert.is(await quorate('reload orders 23'), 'unloaded');
     assert.is(await quorate('delete orders 17'), 'the entity had nothing to delete');

@@ -110,12 +110,12 @@ visit('an alarm that throws is found among the stuck, with its stack, and rung',
   await page.setViewportSize({ width: 390, height: 800 });
   assert.is(await page.evaluate('document.documentElement.scrollWidth'), 390);
   await page.setViewportSize({ width: 1280, height: 860 });
-  await button('Retry failed…').click();
-  await hands.dialog.getByRole('button', { name: 'Retry' }).click();
+  await button('Ring due…').click();
+  await hands.dialog.getByRole('button', { name: 'Ring' }).click();
   await hands.dialog.getByText('out of paper').waitFor();
   await hands.dialog.getByRole('button', { name: 'Cancel' }).click();
   isPrinterBroken = false;
-  await client.ringEntity('orders', '118', { failed: true });
+  await client.ringEntity('orders', '118', { due: true });
   await row('reminded').waitFor();
   await sees('A later run has succeeded');
   await button('Delete…').click();
@@ -124,12 +124,12 @@ visit('an alarm that throws is found among the stuck, with its stack, and rung',
   await orders.get('119').remind(86_400_000);
   await open('fleet?set=orders&id=119');
   await sees('It runs nothing');
-  assert.ok(await button('Retry failed…').isDisabled());
+  assert.ok(await button('Ring due…').isDisabled());
   await button('Ring all…').click();
   await agree('The alarm ran');
   await open('timeline');
   await sees('An operator asked to delete an entity of orders');
-  await sees('An operator asked to retry what has failed at an entity of orders');
+  await sees('An operator asked to run what is due at an entity of orders');
 });
 
 visit('without a host, what is stored is shown, and Keys decodes it and warns', async (hands) => {

@@ -24,8 +24,8 @@ export const actions = {
   ResumeGroup: ({ stream, group }: Names) => `resume the group ${group} of ${stream}`,
   ReleaseLock: ({ token }: v1.Fence) => `release the lock with the token ${token}`,
   CancelEntity: ({ set }: Names) => `cancel what an entity of ${set} runs`,
-  RingEntity: ({ set, failed }: Names & { readonly failed: boolean }) =>
-    `${failed ? 'retry what has failed at' : 'ring'} an entity of ${set}`,
+  RingEntity: ({ set, due }: Names & { readonly due: boolean }) =>
+    `${due ? 'run what is due at' : 'ring'} an entity of ${set}`,
   ReloadEntity: ({ set }: Names) => `reload an entity of ${set}`,
   DeleteEntity: ({ set }: Names) => `delete an entity of ${set}`,
   TransferLeader: ({ name }: Names) => `make ${name || 'another server'} the leader`,

@@ -45,8 +45,8 @@ export function entityQueries(deps: QueryDeps) {
       if (run === null) return 'nothing was running';
       return `the ${run.method === null ? 'alarm' : `method ${run.method}`} was ended`;
     }),
-    ringEntity: action(async (client, { set, id, failed }) => {
-      const { alarm, sends } = await client.ringEntity(set, id, { ...acting, failed });
+    ringEntity: action(async (client, { set, id, due }) => {
+      const { alarm, sends } = await client.ringEntity(set, id, { ...acting, due });
       const ran = [alarm && 'the alarm', sends > 0 && `${sends} ${sends > 1 ? 'sends' : 'send'}`];
       return `${ran.filter(Boolean).join(' and ') || 'no alarm and no send'} ran`;
     }),

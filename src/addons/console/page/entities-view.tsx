@@ -80,8 +80,8 @@ export function EntitySetView({ set }: { readonly set: string }): VNode {
   return (
     <>
       <Headline title={`Entities of ${shownText(set)}`}>
-        An entity is stuck if a call, its alarm or a send to it fails, or is ten seconds late.{' '}
-        <a href={href('fleet')}>All sets</a>
+        An entity is stuck if a call shows a fault, its alarm or a send to it fails, or one of these
+        is ten seconds late. <a href={href('fleet')}>All sets</a>
       </Headline>
       <ReadOnlyNote />
       <div class="toolbar">

@@ -1,6 +1,6 @@
 /**
  * Shows one entity: what it runs, what waits for it, its last error and its storage. It has the
- * actions that end a method, retry or ring the timers, and reload or delete the entity.
+ * actions that end a method, ring the timers, and reload or delete the entity.
  */
 
 import type { VNode } from 'preact';
@@ -22,7 +22,7 @@ interface Place {
 }
 
 /** The actions: the label of the button, its verb, and its effect. No label says "Cancel", which
- * in a dialog means to do nothing. All but `retry` have the names of their methods. */
+ * in a dialog means to do nothing. All but `due` have the names of their methods. */
 const actions = {
   cancelEntity: [
     'End method',
@@ -31,17 +31,17 @@ const actions = {
       'has done outside stays done. Its caller gets an error. An alarm or a send runs again ' +
       'later.',
   ],
-  retry: [
-    'Retry failed',
-    'Retry',
-    'This runs its alarm and the sends to it now, if they have failed, or are held back because ' +
-      'they have crashed a host. All others keep their time.',
+  due: [
+    'Ring due',
+    'Ring',
+    'This runs its alarm and the sends to it now, if they are due, have failed, or are held back ' +
+      'because they have crashed a host. All others keep their time.',
   ],
   ringEntity: [
     'Ring all',
     'Ring',
     'This runs its alarm and all sends to it now, even those that are due in a month, such as an ' +
-      'expiry. It cannot be undone. To run only what has failed, use “Retry failed”.',
+      'expiry. It cannot be undone. To run only what is due or has failed, use “Ring due”.',
   ],
   reloadEntity: [
     'Reload',
@@ -76,15 +76,15 @@ export function EntityPanel(place: Place): VNode {
 function Actions({ set, id, entity }: Place & { readonly entity: Entity }): VNode {
   const isUseful: Readonly<Record<Action, boolean>> = {
     cancelEntity: entity.activity?.running !== null,
-    retry: [entity.alarm, ...entity.sends].some((timer) => timer !== null && timer.failures > 0),
+    due: [entity.alarm, ...entity.sends].some((timer) => timer !== null && isDue(timer)),
     ringEntity: entity.alarm !== null || entity.sendCount > 0,
     reloadEntity: true,
     deleteEntity: true,
   };
   const button = (action: Action): VNode => {
     const [label, verb, effect] = actions[action];
-    const method = action === 'retry' ? 'ringEntity' : action;
-    const request = { set, id, failed: action === 'retry' };
+    const method = action === 'due' ? 'ringEntity' : action;
+    const request = { set, id, due: action === 'due' };
     const run: Run = async (signal) => shownText((await call(method, request, signal)).message);
     const subject = shownText(`“${id}” of ${set}`);
     const title = `${verb} ${action === 'cancelEntity' ? 'of ' : ''}${subject}?`;
@@ -100,6 +100,10 @@ function Actions({ set, id, entity }: Place & { readonly entity: Entity }): VNod
     );
   };
   return <div class="buttons">{(Object.keys(actions) as Action[]).map(button)}</div>;
+}
+
+function isDue({ at, failures }: Timer): boolean {
+  return failures > 0 || (at ?? 0) <= Date.now();
 }
 
 function Details({ set, id, entity }: Place & { readonly entity: Entity }): VNode {

@@ -26,7 +26,7 @@ const list = command({
     '--prefix <text>': kind.name('only the ids that begin with this text'),
     '--limit <n>': kind.count('the size of the page, up to 1000 (default: 100)'),
     '--after <id>': kind.name('begin after this id, the last one of the previous page'),
-    '--stuck': kind.flag('only those with an old or failing call, alarm or send'),
+    '--stuck': kind.flag('only those with an old or faulty call, alarm or send'),
     '--old <time>': kind.duration('like --stuck, with this age for "old" (default: 10s)'),
   },
   examples: ['entities list orders --prefix 2027-', 'entities list orders --stuck'],
@@ -76,14 +76,14 @@ const ring = command({
   description: "run an entity's alarm and all sends to it now, even those that are due much later",
   parameters: {
     ...ofEntity,
-    '--failed': kind.flag('only what has failed or is held back; later timers keep their time'),
+    '--due': kind.flag('only what is due or has failed; later timers keep their time'),
   },
-  examples: ['entities ring orders 17 --failed', 'entities ring carts ann'],
-  async run({ set, id, failed }, { connect, limits, report }) {
-    const options = { failed, ...limits(longMillis) };
+  examples: ['entities ring orders 17 --due', 'entities ring carts ann'],
+  async run({ set, id, due }, { connect, limits, report }) {
+    const options = { due, ...limits(longMillis) };
     const { alarm, sends } = await (await connect()).ringEntity(set, id, options);
     const ran = [...(alarm ? ['the alarm'] : []), ...(sends > 0 ? [counted(sends, 'send')] : [])];
-    const none = `no alarm and no send ${failed ? 'has failed' : 'waits'}`;
+    const none = `no alarm and no send ${due ? 'is due' : 'waits'}`;
     report({ set, id, alarm, sends }, ran.length > 0 ? `ran ${ran.join(' and ')}` : none);
   },
 });

@@ -1,5 +1,5 @@
 /**
- * Carries out the requests that change an entity, at its owner: ring, retry, reload, delete, drop.
+ * Carries out the requests that change an entity, at its owner: ring, reload, delete, drop.
  *
  * Invariants: a request takes its turn as a task does. So it never sees or undoes the steps of a
  * transaction that holds the entity, and begins only after the earlier runs are stored. A request
@@ -81,7 +81,7 @@ async function inTurn(
   try {
     if (request.op === 'drop') return { result: await drop(turn, request.method) };
     if (request.op === 'delete') return { result: await erase(turn) };
-    return await ring(turn, request.op === 'retry');
+    return await ring(turn, request.op === 'ringDue');
   } catch (error) {
     return unfinished(entity, isRefusal(error) ? error.code : 'TIMEOUT', error as Error);
   } finally {
@@ -90,14 +90,14 @@ async function inTurn(
   }
 }
 
-/** @param onlyFailed leaves all that has not failed to its time. A send that has failed is the
- *   first of its sender, and those behind it go on by themselves if they are due. */
-async function ring(turn: Turn, onlyFailed: boolean): Promise<Answer<Rung>> {
+/** @param onlyDue leaves a later alarm or send to its time, unless it has failed */
+async function ring(turn: Turn, onlyDue: boolean): Promise<Answer<Rung>> {
   const { host, entity, scene, release } = turn;
   const { id, shard, deps } = entity;
   const stored = scene.storage.alarm;
-  const at = onlyFailed && !stored?.failures ? undefined : stored?.at;
-  const rows = turn.rows.filter(({ hasFailed }) => hasFailed || !onlyFailed);
+  const until = onlyDue ? deps.core.clock.wallMillis() : Number.POSITIVE_INFINITY;
+  const at = stored && (stored.at <= until || stored.failures > 0) ? stored.at : undefined;
+  const rows = turn.rows.filter(({ due, hasFailed }) => due.at <= until || hasFailed);
   const items = Array.from(
     Map.groupBy(rows, ({ due }) => due.key).values(),
     (sends): [Due, number] => [(sends[0] as RowKey).due, sends.length],

@@ -67,7 +67,7 @@ type Decode = (key: string, then: () => void) => void;
 
 async function readData({ keys, limits }: Look, prefix: string, decode: Decode) {
   const storage = new Map<string, unknown>();
-  let alarm = null as EntityTimer | null;
+  let alarm = null as EntityView['alarm'];
   for await (const { key: bytes, value } of keys.rangeAll({ prefix }, limits())) {
     const key = decoder.decode(bytes);
     decode(key, () => {
@@ -120,7 +120,10 @@ async function askOwner(look: Look, names: Names, id: string) {
   return { owner: owner.name, activity, warning: null, remembered: lastError, hasRecovered };
 }
 
-function timerOf(stored: Omit<v.InferOutput<typeof storedAlarm>, 'at'>, at: number | null) {
+function timerOf<At extends number | null>(
+  stored: Omit<v.InferOutput<typeof storedAlarm>, 'at'>,
+  at: At,
+): EntityTimer & { readonly at: At } {
   const { failures, crashes, error = null } = stored;
-  return { at, failures, isHeldBack: crashes > 0, error } satisfies EntityTimer;
+  return { at, failures, isHeldBack: crashes > 0, error };
 }

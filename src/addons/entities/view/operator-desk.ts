@@ -55,8 +55,9 @@ function* problemsOf(
       if (words !== null) yield [id, words];
     }
   }
-  for (const [id, method] of errors.failing()) {
-    if (shards.has(shardOf(id))) yield [id, `its last call of "${oneLine(method, 64)}" has failed`];
+  for (const [id, { method, reason }] of errors.failing()) {
+    if (!shards.has(shardOf(id))) continue;
+    yield [id, `its last call of "${oneLine(method, 64)}" has failed: ${reason}`];
   }
 }
 

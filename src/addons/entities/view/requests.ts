@@ -21,7 +21,7 @@ const ofEntity = {
 export const operatorRequest = v.variant('op', [
   v.object({ op: v.literal('stuck'), oldMillis: v.number() }),
   v.object({
-    op: v.picklist(['show', 'cancel', 'ring', 'retry', 'reload', 'delete']),
+    op: v.picklist(['show', 'cancel', 'ring', 'ringDue', 'reload', 'delete']),
     ...ofEntity,
   }),
   v.object({ op: v.literal('drop'), method: v.string(), ...ofEntity }),
@@ -33,9 +33,9 @@ export type OperatorRequest = v.InferOutput<typeof operatorRequest>;
 /** A request to the owner of one entity. */
 export type EntityRequest = Exclude<OperatorRequest, { op: 'stuck' }>;
 
-/** What an operator wants done to an entity. `retry` rings only what has failed. */
+/** What an operator wants done to an entity. `ringDue` runs only what is due or has failed. */
 export type Order =
-  | { readonly op: 'cancel' | 'ring' | 'retry' | 'reload' | 'delete' }
+  | { readonly op: 'cancel' | 'ring' | 'ringDue' | 'reload' | 'delete' }
   | { readonly op: 'drop'; readonly method: string };
 
 /** The answer of a host. With `again`, it has done nothing, and the next owner may be asked. */

@@ -22,12 +22,12 @@ async function resultsOf(source: string): Promise<string[]> {
 }
 
 test('the tests of the guide pass', async () => {
-  assert.equal(await resultsOf(program), ['ok', 'ok', 'ok']);
+  assert.equal(await resultsOf(program), ['ok', 'ok', 'ok', 'ok']);
 });
 
 test('only the test with a reload finds a forgotten put', async () => {
   const forgetful = program.replace("storage.put('items', cart.items);", '');
-  assert.equal(await resultsOf(forgetful), ['ok', 'ok', 'not ok']);
+  assert.equal(await resultsOf(forgetful), ['ok', 'ok', 'not ok', 'ok']);
 });
 
 test.run();

@@ -6,6 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { namesOf } from '../../../../src/addons/entities/names.ts';
 import type { Request } from '../../../../src/addons/entities/protocol.ts';
+import { errorOf } from '../../../support/caught-errors.ts';
 import { counters, type Script } from './counters.ts';
 
 const hang = () => new Promise(() => {});
@@ -30,12 +31,35 @@ test('so does a call behind one that its own caller has given up', async () => {
   let end = ignore;
   const slow = () => new Promise<void>((done) => (end = done));
   const { clock, x, fails } = await counters({ slow });
-  assert.match((await fails(x.run('slow'))).message, 'its owner has not answered');
+  assert.match((await fails(x.run('slow'))).message, 'the method may still be running; see');
   assert.match((await fails(x.add(1))).message, 'is busy: the method "run" has run for');
   const later = x.add(10);
   await clock.elapse(100);
   end();
   assert.equal([await clock.until(later), await clock.until(x.read())], [10, 10]);
+});
+
+test('a call behind a hung call of its own caller names that method', async () => {
+  const { clock, all, fails } = await counters({ hang });
+  const named = /an earlier call of "run" .* may still be running; see "quorate entities show"/;
+  const [queued, together] = [all.get('queued'), all.get('together')];
+  queued.run('hang').catch(ignore);
+  await clock.elapse(100);
+  assert.match((await fails(queued.add(1, { timeoutMillis: 500 }))).message, named);
+  together.run('hang', { timeoutMillis: 500 }).catch(ignore);
+  assert.match((await fails(together.add(1, { timeoutMillis: 500 }))).message, named);
+});
+
+test('a run of 30 seconds is reported once, though nobody waits, and keeps its limit', async () => {
+  const { clock, x, seen } = await counters({ hang }, { runMillisMax: 100_000 });
+  const call = x.run('hang', { timeoutMillis: 200_000 });
+  await clock.elapse(29_000);
+  assert.is(seen.errors.length, 0);
+  await clock.elapse(2000);
+  assert.match(seen.errors[0]?.message ?? '', /"run" of "x" .* has run for 30000 ms/);
+  await clock.elapse(68_000);
+  assert.match((await errorOf(clock.until(call, 2000))).message, 'not ended within 100000 ms');
+  assert.is(seen.errors.length, 1);
 });
 
 test('a caller that may call only some methods learns no other', async () => {

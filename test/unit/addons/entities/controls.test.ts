@@ -160,7 +160,7 @@ test('ring tells of a failure after it has run the rest, and ends a pause', asyn
   assert.is(await clock.until(all.get('y').read()), 11);
 });
 
-test('ring with the option failed leaves later timers alone', async () => {
+test('ring with due repeats what has failed, and leaves later timers alone', async () => {
   let isBroken = true;
   const picky = () => assert.not(isBroken, 'broken');
   const start: Script = (_, { send, setAlarm }, all) => {
@@ -174,13 +174,31 @@ test('ring with the option failed leaves later timers alone', async () => {
   await clock.until(Promise.all([x.run('start'), all.get('y').run('later')]));
   await clock.elapse(130_000);
   isBroken = false;
-  const retry = (id: string) => clock.until(client.ringEntity(set, id, { failed: true }));
+  const retry = (id: string) => clock.until(client.ringEntity(set, id, { due: true }));
   assert.equal(await retry('x'), { alarm: true, sends: 0 });
-  assert.equal(await retry('y'), { alarm: false, sends: 1 });
+  assert.equal(await retry('y'), { alarm: false, sends: 2 });
   assert.equal(await retry('x'), { alarm: false, sends: 0 });
   await clock.elapse(100);
   assert.equal(await clock.until(Promise.all([x.read(), all.get('y').read()])), [0, 1]);
   assert.equal([await keys('alarm'), await keys('inbox')], [1, 1]);
+});
+
+test('ring with the option due waits for a send, and not for the alarm that it sets', async () => {
+  const start: Script = (_, { send }, all) => send(all.get('y')).run('arm');
+  const arm: Script = async (counter, context) => {
+    await sleep(500);
+    add(counter, 1, context);
+    context.setAlarm(day);
+  };
+  const { clock, client, x, sleep } = await counters({ start, arm }, { alarm() {} });
+  for (const [sum, headStartMillis] of [0, 100].entries()) {
+    await clock.until(x.run('start'));
+    await clock.elapse(headStartMillis);
+    assert.is((await clock.until(client.ringEntity(set, 'y', { due: true }))).alarm, false);
+    const { storage, alarm, sendCount } = await clock.until(client.showEntity(set, 'y'));
+    assert.equal([storage.get('sum'), sendCount], [sum + 1, 0]);
+    assert.ok(alarm);
+  }
 });
 
 test('ring runs an alarm that is held back, under a mark', async () => {
@@ -203,7 +221,7 @@ test('ring runs an alarm that is held back, under a mark', async () => {
   await clock.elapse(30_000);
   assert.is((await clock.until(client.showEntity(set, 'x'))).alarm?.isHeldBack, true);
   const before = await keys('running');
-  const rung = await clock.until(client.ringEntity(set, 'x', { failed: true }));
+  const rung = await clock.until(client.ringEntity(set, 'x', { due: true }));
   assert.equal(rung, { alarm: true, sends: 0 });
   assert.equal([marks, await keys('running'), await keys('alarm')], [[1, before + 1], before, 0]);
 });

@@ -7,9 +7,10 @@ import { inspect } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { viewText } from '../../../../src/addons/entities/cli/view-text.ts';
+import type { EntityContext } from '../../../../src/addons/entities/entity-shapes.ts';
 import type { ListEntitiesOptions } from '../../../../src/addons/entities/entity-view-shapes.ts';
 import { namesOf } from '../../../../src/addons/entities/names.ts';
-import { add, counters, type Script } from './counters.ts';
+import { add, type Counter, counters, type Script } from './counters.ts';
 
 const set = 'counters';
 const day = 86_400_000;
@@ -170,7 +171,7 @@ test('the last error says whether a later run of the same task has succeeded', a
   await clock.until(x.add(1));
   assert.match(await shown(), /^last error .*\)\n.*broken/m);
   isBroken = false;
-  await clock.until(client.ringEntity(set, 'x', { failed: true }));
+  await clock.until(client.ringEntity(set, 'x', { due: true }));
   assert.match(await shown(), /^last error .*; a later run has succeeded\n.*broken/m);
 });
 
@@ -190,10 +191,51 @@ test('a bug keeps its stack at the host, and is reported once in a while', async
   await clock.until(Promise.all([x.read(), all.get('y').run('pass')]));
   await clock.elapse(70_000);
   const { entities } = await clock.until(client.listEntities(set, { stuck: true }));
-  assert.equal(entities, [{ id: 'x', problems: ['its last call of "run" has failed'] }]);
+  assert.equal(entities, [
+    { id: 'x', problems: ['its last call of "run" has failed: TypeError: no total'] },
+  ]);
   const { lastError, activity } = await clock.until(client.showEntity(set, 'x'));
   assert.match(lastError?.stack ?? '', 'lineWithTheBug');
   assert.is(activity?.isLoaded, false);
+});
+
+test('a failed call is stuck only after a fault, which another refusal leaves', async () => {
+  const refuse = () => Promise.reject(new Error('no money'));
+  const self: Script = (_, { id }, all) => all.get(id).read();
+  const refused: Script = (_, { also }) => also([{ add: 'text', amount: 1 }]);
+  const scripts: Record<string, Script> = { hang, refuse, self, refused };
+  const run = (counter: Counter, name: string, context: EntityContext): unknown =>
+    scripts[name]?.(counter, context, all);
+  const methods = { run, add: () => assert.unreachable('no money') as never, read: () => 0 };
+  const { clock, client, all, fails } = await counters({}, { methods, runMillisMax: 1000 });
+  await clock.until(client.put('text', 'no number'));
+  for (const name of ['hang', 'refuse', 'refused', 'self']) await fails(all.get(name).run(name));
+  await fails(all.get('hang').add(1));
+  const { entities } = await clock.until(client.listEntities(set, { stuck: true }));
+  const rows = entities.map(({ id, problems }) => `${id}: ${problems}`).join('\n');
+  assert.equal(
+    entities.map(({ id }) => id),
+    ['hang', 'refused', 'self'],
+  );
+  assert.match(rows, /^hang: its last call of "run" has failed: it has reached its time limit$/m);
+  assert.match(rows, /^refused: .*: the cluster has refused its commit with [A-Z_]+$/m);
+  assert.match(rows, /^self: .*: it has awaited its own entity$/m);
+  const { lastError } = await clock.until(client.showEntity(set, 'refuse'));
+  assert.match(lastError?.message ?? '', 'no money');
+});
+
+test('the stack of a nested call that has failed begins where it was awaited', async () => {
+  const refuse = () => Promise.reject(new Error('no money'));
+  const outer: Script = async (_, { id }, all) => {
+    await all.get(`${id} inner`).run(id, { timeoutMillis: 1000 });
+  };
+  const { clock, client, all, fails } = await counters({ outer, refuse, hang });
+  for (const id of ['refuse', 'hang']) {
+    await fails(all.get(id).run('outer'));
+    const stack = (await clock.until(client.showEntity(set, id))).lastError?.stack ?? '';
+    assert.match(stack, /at async \S*outer .*view\.test\.ts/);
+    assert.not.match(stack, /src.(?:service|addons)/);
+  }
 });
 
 test('a caller gets the own properties of an error, as far as they can be sent', async () => {
