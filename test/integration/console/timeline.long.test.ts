@@ -75,7 +75,7 @@ function withoutSentence(all: readonly LoggedEvent[]): readonly string[] {
     const timeline = new Timeline(nodeClock);
     const log = timeline.tee(silentLog);
     const note = { event: message, fields: {} } as Parameters<typeof logNote>[0];
-    if (file.startsWith('raft/')) logNote(note, log, { member: () => undefined } as never);
+    if (file.startsWith('core/raft/')) logNote(note, log, { member: () => undefined } as never);
     else log.info({}, message);
     return timeline.events.length === 0 ? [] : [`${file}: ${message}`];
   });
@@ -116,7 +116,9 @@ test('each sentence belongs to an event, and uses only fields that it has', () =
     for (const name of fieldsIn(template)) {
       // `logNote` adds the name of a server to the events of the core.
       const has = ({ file, fields }: LoggedEvent) =>
-        fields === null || fields.includes(name) || (name === 'server' && file.startsWith('raft/'));
+        fields === null ||
+        fields.includes(name) ||
+        (name === 'server' && file.startsWith('core/raft/'));
       assert.ok(own.some(has), `"${message}" has no field ${name}`);
     }
   }
