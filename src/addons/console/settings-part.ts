@@ -8,7 +8,7 @@ import type { SettingsPart } from '../../service/server/settings/settings-part.t
 
 const settings = {
   console: setting(oneOf('mode', ['off', 'read', 'write']), 'read', {
-    help: 'what the [web console](../guides/console.md#allow-changes) may do',
+    help: 'whether the [web console](../guides/console.md#allow-changes) is off, only reads, or also makes changes',
   }),
 };
 

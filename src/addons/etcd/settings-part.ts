@@ -50,7 +50,7 @@ const urls = listOf(
 
 const settings = {
   etcdListen: setting(listeners(etcdPort), [], {
-    help: "also serve [etcd's API](etcd.md), [gRPC and JSON](grpc.md) here, such as `:2379`",
+    help: "also serve [etcd's API](etcd.md), [gRPC and JSON](grpc.md) at this address, such as `:2379`",
     details: 'The default host is 127.0.0.1',
   }),
   oldEtcdClients: setting(yesOrNo, 'no', {
@@ -62,11 +62,11 @@ const settings = {
   }),
   advertiseClientUrls: setting(urls, [], {
     help: "client URLs that [etcd's `MemberList`](etcd.md#members) shows",
-    byDefault: 'from `etcd-listen` and `advertise`',
+    byDefault: 'derived from `etcd-listen` and `advertise`',
   }),
   advertisePeerUrls: setting(urls, [], {
     help: "peer URLs that [etcd's `MemberList`](etcd.md#members) shows",
-    byDefault: 'from `advertise`',
+    byDefault: 'derived from `advertise`',
   }),
   maxTxnOps: setting(whole(1, txnOpsMax), '128', {
     help: "most operations in one of etcd's transactions",
@@ -75,16 +75,16 @@ const settings = {
     help: "largest write through etcd's API",
   }),
   autoCompactionMode: setting(oneOf('mode', ['periodic', 'revision']), 'periodic', {
-    help: 'how the leader compacts the history of keys',
+    help: 'whether the leader compacts the history of keys by age or by number of revisions',
   }),
   autoCompactionRetention: setting(retention, '0', {
-    help: 'history that a compaction keeps; 0: do not compact',
+    help: 'how much history of keys an automatic compaction keeps; 0: do not compact',
     details:
-      'With `periodic`: a time such as `30m`, or a number of hours. ' +
-      'With `revision`: a number of revisions',
+      'If `auto-compaction-mode` is `periodic`, give a time such as `30m`, or a number of hours. ' +
+      'If it is `revision`, give a number of revisions',
   }),
   historyMib: setting(size(keyHistorySetting.least, keyHistorySetting.most, mebibyte), null, {
-    help: '[limit of the history](etcd.md#history) of keys, if the policy sets none',
+    help: '[size limit of the history](etcd.md#history) of keys, if the [membership policy](#membership-policy) sets none',
     details: 'The leader copies this value into the policy once the cluster is in use',
     byDefault: `the policy's ${keyHistorySetting.initial}`,
   }),

@@ -18,7 +18,7 @@ const zooKeeperPort = 2181;
 
 const settings = {
   zookeeperListen: setting(listeners(zooKeeperPort), [], {
-    help: "also serve ZooKeeper's clients here, such as `:2181`",
+    help: "also serve ZooKeeper's clients at this address, such as `:2181`",
     details: 'The default host is 127.0.0.1',
   }),
   zookeeperOpen: setting(yesOrNo, 'no', {
@@ -34,7 +34,7 @@ const settings = {
     help: "largest request, like ZooKeeper's `jute.maxbuffer`",
   }),
   zookeeperSuperDigest: setting(text('user:hash', 'user:hash', /^[^:]*:[\w+/]{27}=$/), null, {
-    help: "the `user:hash` that no ACL restricts, like ZooKeeper's `superDigest`",
+    help: "the login, as `user:hash`, that no ACL restricts, like ZooKeeper's `superDigest`",
   }),
   zookeeperJaasFile: setting(file, null, {
     help: "ZooKeeper's JAAS file, with the users for SASL DIGEST-MD5",

@@ -53,7 +53,7 @@ const server = {
   }),
   listen: setting(listener(portDefault), `127.0.0.1:${portDefault}`, {
     short: 'a',
-    help: 'address for servers and clients',
+    help: 'address at which this server listens for servers and clients',
     details: '`0.0.0.0` means all interfaces, and port 0 means any free port',
   }),
   peers: setting(peers, [], {
@@ -76,43 +76,45 @@ const server = {
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
     details:
-      '`srv` means as many as `peers-srv` has records. ' +
+      '`srv` means one for each SRV record that `peers-srv` finds. ' +
       'With 1, a server that has peers creates no cluster, and only joins theirs',
-    byDefault: 'this server and its `peers`, if their lists of peers lead to each other',
+    byDefault:
+      'this server and its `peers`, if each of them names the others as peers, directly or through another peer',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',
     help: 'create a cluster without searching for one',
     details:
       'If the server has `peers`, it waits 3 s, ' +
-      'and creates the cluster only if none of them is in one. ' +
-      'Pass this for one start only',
+      'and creates the cluster only if none of the peers is in a cluster. ' +
+      'Pass this option for one start only',
   }),
   data: setting(directory, null, {
     help: '[data directory](data-directory.md)',
-    details: '`id` and `cluster` cannot change for an existing directory',
+    details: 'The settings `id` and `cluster` cannot change for an existing directory',
     byDefault: '`data/<id>`',
   }),
   zone: setting(name, null, {
-    help: 'location that can fail as a whole, such as a rack or a site',
-    details: 'The votes [spread over the zones](../guides/placement.md#zones-and-hosts)',
+    help: 'location of this server that can fail as a whole, such as a rack or a site',
+    details:
+      'The cluster keeps its voters [spread over the zones](../guides/placement.md#zones-and-hosts)',
   }),
   hostId: setting(name, null, {
-    help: 'name of the machine; servers with the same one fail together',
+    help: 'name of the machine; servers with the same value are expected to fail together',
     details: 'Give the same value to virtual machines that run on the same physical machine',
     byDefault: 'detected',
   }),
   role: setting(oneOf('role', serverRoles), 'any', {
-    help: 'follower: vote, but do not lead; replica: never vote',
+    help: 'what this server may do: a `follower` votes but does not lead, and a `replica` never votes',
     details:
       'See [the leader](../guides/placement.md#the-leader) and [read replicas](../guides/placement.md#read-replicas)',
   }),
   tags: setting(tags, null, {
-    help: '[tags](members.md#tags) that all members and clients see',
+    help: '[tags](members.md#tags) that describe this server to all members and clients',
     details: 'In a YAML file, you can also write them as a map',
   }),
   leaveOnStop: setting(yesOrNo, 'no', {
-    help: 'leave the cluster at each stop',
+    help: 'leave the cluster each time this server stops',
     details:
       'Use this for servers that [lose their disk when they stop](../guides/operating.md#stop-a-server)',
   }),
@@ -122,7 +124,7 @@ const network = {
   advertise: setting(advertised, [], {
     help: 'addresses at which others reach this server',
     details:
-      'You can give up to 10. See [when to set it](../guides/operating.md#containers-and-nat)',
+      'You can give up to 10 addresses. See [when to set them](../guides/operating.md#containers-and-nat)',
     byDefault: 'detected',
   }),
   mdns: setting(yesOrNo, 'yes', {
@@ -131,12 +133,12 @@ const network = {
       'A new server then [joins the cluster that it finds](../guides/operating.md#create-a-cluster)',
   }),
   allowHost: setting(listOf(text('name', 'a host name', /^[\w.-]{1,253}$/)), [], {
-    help: 'more host names under which HTTP requests may reach this server',
+    help: 'host names that HTTP requests may use for this server, besides those of its addresses',
   }),
   hostWhitelist: setting(listOf(hostPattern), [], {
     help: 'serve JSON only to requests for these host names, or `*` for all',
     details:
-      'As in etcd, it applies to JSON and `/metrics` without TLS, ' +
+      'As in etcd, this list applies to requests for JSON and `/metrics` without TLS, ' +
       'and not to the console or to `metrics-listen`',
   }),
 };
@@ -145,7 +147,7 @@ const security = {
   secretFile: setting(file, null, {
     help: 'file with the [secret](../guides/security.md#the-secret) of the cluster',
     byDefault:
-      '[made or found](access.md#which-secret-a-server-uses), if other machines can connect',
+      'the server [finds or makes a secret](access.md#which-secret-a-server-uses), if other machines can connect',
   }),
   open: setting(yesOrNo, 'no', {
     help: 'use no secret, and [let anyone in](access.md#open-servers)',
@@ -155,11 +157,11 @@ const security = {
     details:
       'Give names or uids, or `all`. ' +
       "With `none`, even root and the server's own account need credentials",
-    byDefault: "only root and the server's own",
+    byDefault: "only root and the server's own account",
   }),
   tls: setting(yesOrNo, 'no', {
     help: "use [TLS with the cluster's own certificates](../guides/security.md#tls) (`quorate cert new`)",
-    details: 'The cluster must have a secret',
+    details: 'This requires that the cluster has a secret',
   }),
   requireClientCert: setting(yesOrNo, 'no', {
     help: 'with `tls`, require a certificate even from clients that have a password',
@@ -167,36 +169,36 @@ const security = {
   autoTls: setting(yesOrNo, 'no', {
     help: 'use TLS with a certificate that clients cannot verify',
     details:
-      'It applies only without `tls` and `cert-file`. ' +
+      'This setting applies only if neither `tls` nor `cert-file` is set. ' +
       'As in etcd, it only prevents eavesdropping',
   }),
   certFile: setting(file, null, {
-    help: 'certificate for TLS, as PEM',
+    help: "the server's certificate for TLS, as PEM",
     details:
-      'It is for [gRPC, JSON and the library](access.md#who-is-served), ' +
+      'The server uses it for [gRPC, JSON and the library](access.md#who-is-served), ' +
       "and for [ZooKeeper's protocol](zookeeper.md#security)",
   }),
-  keyFile: setting(file, null, { help: 'private key of this certificate, as PEM' }),
+  keyFile: setting(file, null, { help: 'private key of the certificate in `cert-file`, as PEM' }),
   trustedCaFile: setting(file, null, {
-    help: 'require client certificates signed by these authorities',
-    details: 'There are [exceptions](access.md#who-is-served)',
+    help: 'require client certificates signed by an authority in this file',
+    details: '[Some clients](access.md#who-is-served) need no certificate',
   }),
   clientCrlFile: setting(file, null, {
     help: 'list of [revoked client certificates](../guides/security.md#revoke-a-certificate), as PEM or DER',
     details: 'A change of the file applies within a second',
   }),
   certUsers: setting(yesOrNo, 'yes', {
-    help: "take the common name in a client's certificate as its [user](../guides/security.md)",
+    help: "take the common name in a client's certificate as the name of its [user](../guides/security.md)",
   }),
   cleartextPasswords: setting(yesOrNo, 'no', {
     help: 'accept [passwords and tokens](access.md#log-in) from other machines without TLS',
   }),
   tokenTtl: setting(duration(1000, 365 * dayMillis), '5m', {
-    help: 'time until an unused [token](access.md#log-in) expires',
+    help: 'time until the [token of a login](access.md#log-in) expires if it is not used',
   }),
   bcryptCost: setting(whole(4, 31), '10', {
-    help: 'cost of new password hashes',
-    details: 'Each step doubles the time of a login',
+    help: "bcrypt's cost factor for new password hashes",
+    details: 'Raising it by 1 doubles the time of a login',
   }),
   auditLog: setting(file, null, {
     help: 'file for the [audit log](access.md#audit-log): who changed what, as lines of JSON',
@@ -205,17 +207,17 @@ const security = {
 
 const monitoring = {
   metricsListen: setting(listeners(metricsPortDefault), [], {
-    help: 'serve [metrics, health and status](../guides/monitoring.md) over HTTP here',
+    help: 'serve [metrics, health and status](../guides/monitoring.md) over HTTP at this address',
     details: '`:9464` is port 9464 on 127.0.0.1',
   }),
   metricsTls: setting(yesOrNo, 'no', {
-    help: 'use [TLS](../guides/monitoring.md#tls) at `metrics-listen`, with the certificates for clients',
+    help: 'use [TLS](../guides/monitoring.md#tls) at `metrics-listen`, with the same certificates as on the port for clients',
   }),
   logLevel: setting(oneOf('level', ['error', 'warn', 'info', 'debug']), 'info', {
     help: 'how much to log',
   }),
   logFormat: setting(oneOf('format', ['text', 'json']), null, {
-    help: 'format of the [log](cli.md#start)',
+    help: "format of the server's [log messages](cli.md#start)",
     byDefault: 'text on a terminal, else JSON',
   }),
 };
@@ -225,56 +227,56 @@ const elections = {
     help: 'shortest time without a heartbeat before a follower starts an election',
     details:
       'It must be at least 3 times `heartbeat-interval`. ' +
-      'If your servers sometimes pause for longer, raise it on all of them',
+      'If your servers sometimes pause for longer than this time, raise it on all servers',
   }),
   electionTimeoutMax: setting(duration(10, 600_000), '600ms', {
     help: 'longest time without a heartbeat before a follower starts an election',
-    details: 'Each follower chooses a random time between the shortest and the longest',
+    details: 'Each follower chooses a random time between `election-timeout-min` and this value',
   }),
   heartbeatInterval: setting(duration(1, 60_000), '50ms', {
     help: 'time between heartbeats of the leader',
     details:
-      'When the cluster has had no write or read for 2 s, this time and the election timeouts grow by 200 ms',
+      'When the cluster has had no write or read for 2 s, this interval and the election timeouts grow by 200 ms',
   }),
   maxMissedHeartbeats: setting(whole(0, 1000), '0', {
-    help: 'raise the election timeout to at least this many heartbeats',
+    help: 'raise the election timeout to at least this many times `heartbeat-interval`',
   }),
   voters: setting(whole(1, 7), '5', {
     help: 'maximum number of voters, which must be odd',
-    details: 'The [membership policy](#membership-policy) overrides it',
+    details: 'The [membership policy](#membership-policy) overrides this setting',
   }),
   stabilisation: setting(duration(0, 3_600_000), '5s', {
     help: 'how long a new server must be healthy before it can vote',
-    details: 'The policy overrides it',
+    details: 'The [membership policy](#membership-policy) overrides this setting',
   }),
 };
 
 const storage = {
   memoryBytesMax: setting(size(256 * mebibyte, 1e15), null, {
-    help: '[memory](limits.md#memory-and-disk) from which a server derives its limits',
+    help: '[amount of memory](limits.md#memory-and-disk) by which a server sizes its buffers and queues',
     details: 'We advise 512 MiB or more. Use the same value on all servers',
     byDefault: "the container's limit, or half of the machine's memory",
   }),
   stateBytesMax: setting(size(0, 1e15), null, {
     help: '[quota](limits.md#memory-and-disk) for all stored data; 0: no limit',
     details:
-      'It includes the history and the records of streams. ' +
-      'A value above half of the disk is lowered to that. ' +
+      'The history of keys and the records of streams count towards the quota. ' +
+      'A value above half of the disk is lowered to half of the disk. ' +
       "The leader's value applies, so it must fit the smallest disk",
     byDefault: 'a quarter of the disk',
   }),
   recordBytesMax: setting(size(1, commandBytesMax / 2), formatSize(recordBytesMaxDefault), {
-    help: 'largest record or value',
+    help: 'largest size of one record of a stream, or of the value of one key',
   }),
   segmentBytesMax: setting(size(4 * mebibyte, 64 * mebibyte), '64MiB', {
     help: 'largest size of a [file of the log](data-directory.md)',
-    details: 'It is rounded down to whole MiB, and is less on a small disk',
+    details: 'The size is rounded down to whole MiB. On a small disk, the files are smaller',
   }),
   snapshotEntries: setting(whole(1, 1e9), '50000', {
     help: 'most log entries between two [checkpoints](../design/storage.md#checkpoints)',
   }),
   catchUpBytes: setting(size(0, 1e15), '512MiB', {
-    help: 'size of the log that is kept for servers that are behind',
+    help: 'how much of its log a server keeps so that servers that are behind can catch up',
   }),
   snapshotBytesPerSecond: setting(size(1024, 1e10), '1GiB', {
     help: 'maximum rate for sending snapshots, to all other servers together',
@@ -286,8 +288,8 @@ const storage = {
     help: "time between [comparisons of members' data](data-directory.md#states-that-differ); 0: never",
   }),
   repair: setting(yesOrNo, 'yes', {
-    help: '[rejoin](../guides/troubleshooting.md#repair) with an empty log if the log is damaged',
-    details: 'With `--no-repair`, such a server exits instead',
+    help: '[rejoin the cluster](../guides/troubleshooting.md#repair) with an empty log if the log is damaged',
+    details: 'With `--no-repair`, a server with a damaged log exits instead',
   }),
 };
 
@@ -301,17 +303,17 @@ const backups = {
     details: 'A restore loads the last full backup, and then replays the log that follows it',
   }),
   backupRetention: setting(duration(60_000, 3660 * dayMillis), '7d', {
-    help: 'how far back every moment can be restored',
+    help: 'how far into the past the backups can restore any moment',
   }),
   backupKeyFile: setting(file, null, {
-    help: 'key that [encrypts](../guides/backups.md#encryption) the backups',
+    help: 'file with the secret key that [encrypts](../guides/backups.md#encryption) the backups',
   }),
   restoreFrom: setting(location, null, {
-    help: 'backups from which empty servers [rebuild a lost cluster](../guides/backups.md#rebuild-a-lost-cluster), once',
+    help: 'location of the backups from which servers without data [rebuild a lost cluster](../guides/backups.md#rebuild-a-lost-cluster), once',
     details: 'A server with this setting never creates an empty cluster',
   }),
   restoreTo: setting(pointInTime, null, {
-    help: 'time or revision that `restore-from` restores',
+    help: 'time or revision to which `restore-from` restores the data',
     byDefault: 'the end of the backups',
   }),
 };
