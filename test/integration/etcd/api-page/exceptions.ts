@@ -64,30 +64,30 @@ const limit =
   'A range returns at most 100,000 keys if it is inside a transaction, or is not sorted by key.';
 const previous = 'A write fails if it would return more than 4 MiB of previous values.';
 const memory =
-  "Both give the size of the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
+  "Both fields give the size of the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
 
 /** These work, but not always like etcd. */
 export const different: Readonly<Record<string, string>> = {
-  'Range.sort_target': 'Without a `sort_order`, the limit applies after the sort, not before it.',
+  'Range.sort_target': 'Without `sort_order`, the server sorts first, then applies `limit`.',
   'RequestOp.request_range': limit,
   'DeleteRange.prev_kv': previous,
   'WatchResponse.header':
     'In a response with past events, the header has the revision of the last event, not the newest revision of the store.',
   'LeaseLeasesResponse.leases': 'The leases are sorted by ID, not by their remaining time.',
-  'MemberAdd.peerURLs': 'The member is only announced. It has no vote until its server has joined.',
+  'MemberAdd.peerURLs': 'The call only records the member, which has no vote until it has joined.',
   'MemberPromote.ID': 'Quorate decides who votes. The call succeeds once the member has caught up.',
   'MemberUpdate.peerURLs': 'The call changes only the URLs that `MemberList` shows.',
   'StatusResponse.dbSize': memory,
   'StatusResponse.dbSizeInUse': memory,
   'HashResponse.hash':
-    'The hash covers only the keys, and differs from the hash that etcd computes.',
+    'The hash covers only the key-value store, and differs from the hash that etcd computes.',
   'HashKVResponse.hash':
     'The hash equals that of etcd, unless you ask for the very revision to which the store was compacted.',
   'AuthenticateResponse.token': 'The token is always a JWT that the cluster signs itself.',
 };
 
 const noDowngrade = "Quorate has no older versions of etcd's storage.";
-const onlyByKey = 'As in etcd, a stream is sorted by ascending key, and has no filters.';
+const onlyByKey = 'As in etcd, `RangeStream` sorts by ascending key, and has no filters.';
 const notOfStream = `sort_order sort_target min_mod_revision max_mod_revision min_create_revision
   max_create_revision`.split(/\s+/);
 
