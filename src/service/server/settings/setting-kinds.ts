@@ -41,7 +41,8 @@ const anyText = v.pipe(v.unknown(), v.transform(String));
 const trimmed = v.pipe(v.string(), v.trim());
 
 /** Wraps a schema for text, so that it takes any value, converted to text. Its error message quotes
- * that text, and continues with `complaint`. */
+ * that text, and continues with `complaint`.
+ * @internal */
 export function quoting<Value>(complaint: string, schema: v.GenericSchema<string, Value>) {
   const withMessage = v.lazy((text) => v.message(schema, `"${text}" ${complaint}`));
   return v.pipe(anyText, withMessage);
