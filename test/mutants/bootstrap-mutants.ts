@@ -110,7 +110,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     to: 'return true;',
     killer: {
       file: 'unit/core/cluster/bootstrap/bootstrap-runner.test.ts',
-      test: 'a neighbour that mDNS brings is no founder',
+      test: 'a neighbour does not complete the founders',
     },
     why: 'servers with a list of peers create a cluster with a server that is not on it',
   },

@@ -329,6 +329,16 @@ test('a neighbour that mDNS brings is no founder beside PEERS, though it wants t
   assert.not.ok(ids.has(undefined));
 });
 
+test('a neighbour does not complete the founders, even if all PEERS have answered', async () => {
+  const world = new World({ a: 'b', b: 'a', 0: '' });
+  await world.start();
+  for (const host of world.hosts) {
+    for (const { peerId, address } of world.hosts) host.formation?.discovered(peerId, [address]);
+  }
+  await world.clock.elapse(10_000);
+  for (const { place, name } of world.hosts) assert.is(place, null, name);
+});
+
 test('two of three wait, and say for whom', async () => {
   const world = new World({ a: 'b', b: 'a' });
   await world.start();
