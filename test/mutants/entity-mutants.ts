@@ -80,6 +80,7 @@ export const entityMutants: readonly Mutant[] = [
     from: "mayBeStored(final) ? 'unknown' : 'undone'",
     to: "'undone'",
     killer,
+    seed: 115,
     why: 'a held entity forgets a step that is stored',
   },
   {
@@ -136,7 +137,7 @@ export const entityMutants: readonly Mutant[] = [
     file: `${folder}/inbox.ts`,
     from: "if (!('result' in done.outcome)) break;",
     to: "if (!('result' in done.outcome)) continue;",
-    killer,
+    killer: { file: 'unit/addons/entities/transactions.test.ts', test: 'a send that throws backs' },
     why: 'the sends of one entity run out of order',
   },
   {

@@ -16,6 +16,9 @@ export interface Mutant {
   readonly to: string;
   /** The test that must fail: its file under test/, and a part of its name. */
   readonly killer: { readonly file: string; readonly test: string };
+  /** The world at which the killer begins, if the first that finds the mutant comes too late for
+   * the time limit. The killer gets it as `SEED`. */
+  readonly seed?: number;
   /** The harm that the change would do, in one line. */
   readonly why: string;
 }

@@ -45,6 +45,7 @@ function runFile(file: string, mutant: Mutant | null): Promise<Run> {
       NO_COLOR: '1',
       NODE_COMPILE_CACHE: compileCache,
       ...(mutant !== null && { MUTANT: mutant.name }),
+      ...(mutant?.seed !== undefined && { SEED: `${mutant.seed}` }),
     },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
