@@ -197,7 +197,7 @@ install_zookeeper_clients() {
   once "$cache/zookeeper/clickhouse" unpack_package clickhouse-server
   # Its script builds ZooKeeper's client in C.
   [ -d "$cache/zookeeper/node_modules/zookeeper/build" ] ||
-    npm install --prefix "$cache/zookeeper" --no-audit --no-fund --loglevel=error zookeeper@7.3.0 ava@6.4.1
+    npm install --prefix "$cache/zookeeper" --no-audit --no-fund --loglevel=error zookeeper@7.4.2 ava@8.6.1
 }
 
 install_groups() {
