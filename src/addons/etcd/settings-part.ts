@@ -85,7 +85,8 @@ const settings = {
   }),
   historyMib: setting(size(keyHistorySetting.least, keyHistorySetting.most, mebibyte), null, {
     help: '[size limit of the history](etcd.md#history) of keys, if the [membership policy](#membership-policy) sets none',
-    details: 'The leader copies this value into the policy once the cluster is in use',
+    details:
+      'The leader stores this value in the policy. To change it later, use `quorate policy set`',
     byDefault: `the policy's ${keyHistorySetting.initial}`,
   }),
 };

@@ -71,15 +71,15 @@ const server = {
   cluster: setting(name, null, {
     help: 'name of the cluster',
     details: 'Servers ignore each other if their cluster names differ',
-    byDefault: `the name in the data directory or at the \`peers\`, else \`${clusterNameDefault}\``,
+    byDefault: `the name taken from the data directory or the \`peers\`, else \`${clusterNameDefault}\``,
   }),
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
     details:
       '`srv` means one for each SRV record that `peers-srv` finds. ' +
-      'With 1, a server that has peers creates no cluster, and only joins theirs',
+      'A server with peers and the value 1 only joins a cluster, and never creates one',
     byDefault:
-      'this server and its `peers`, if each of them names the others as peers, directly or through another peer',
+      'this server and its `peers`, if their lists of peers all lead to one another, as when all have the same list',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',
@@ -262,7 +262,7 @@ const storage = {
     details:
       'The history of keys and the records of streams count towards the quota. ' +
       'A value above half of the disk is lowered to half of the disk. ' +
-      "The leader's value applies, so it must fit the smallest disk",
+      "The leader's value applies to all servers, so it must fit the smallest disk",
     byDefault: 'a quarter of the disk',
   }),
   recordBytesMax: setting(size(1, commandBytesMax / 2), formatSize(recordBytesMaxDefault), {
@@ -276,7 +276,7 @@ const storage = {
     help: 'most log entries between two [checkpoints](../design/storage.md#checkpoints)',
   }),
   catchUpBytes: setting(size(0, 1e15), '512MiB', {
-    help: 'how much of its log a server keeps so that servers that are behind can catch up',
+    help: 'how much of its log a server keeps, so that lagging servers can catch up from it',
   }),
   snapshotBytesPerSecond: setting(size(1024, 1e10), '1GiB', {
     help: 'maximum rate for sending snapshots, to all other servers together',
@@ -303,7 +303,7 @@ const backups = {
     details: 'A restore loads the last full backup, and then replays the log that follows it',
   }),
   backupRetention: setting(duration(60_000, 3660 * dayMillis), '7d', {
-    help: 'how far into the past the backups can restore any moment',
+    help: 'how far back in time you can restore from the backups',
   }),
   backupKeyFile: setting(file, null, {
     help: 'file with the secret key that [encrypts](../guides/backups.md#encryption) the backups',

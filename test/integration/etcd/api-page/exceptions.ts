@@ -64,11 +64,11 @@ const limit =
   'A range returns at most 100,000 keys if it is inside a transaction, or is not sorted by key.';
 const previous = 'A write fails if it would return more than 4 MiB of previous values.';
 const memory =
-  "Both fields give the size of the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
+  "`dbSizeInUse` is the size of the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
 
 /** These work, but not always like etcd. */
 export const different: Readonly<Record<string, string>> = {
-  'Range.sort_target': 'Without `sort_order`, the server sorts first, then applies `limit`.',
+  'Range.sort_target': 'The server sorts before it applies `limit`, even without `sort_order`.',
   'RequestOp.request_range': limit,
   'DeleteRange.prev_kv': previous,
   'WatchResponse.header':
@@ -82,7 +82,7 @@ export const different: Readonly<Record<string, string>> = {
   'HashResponse.hash':
     'The hash covers only the key-value store, and differs from the hash that etcd computes.',
   'HashKVResponse.hash':
-    'The hash equals that of etcd, unless you ask for the very revision to which the store was compacted.',
+    'The hash equals that of etcd, except at the revision of the last compaction.',
   'AuthenticateResponse.token': 'The token is always a JWT that the cluster signs itself.',
 };
 

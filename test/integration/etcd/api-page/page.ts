@@ -9,7 +9,7 @@ const head = `# etcd's API, field by field
 
 Use this page to check whether a call that your program makes works on Quorate. It names all RPCs of
 etcd 3.7. Each of their fields works as in etcd, unless the page has a note on that field.
-[Use etcd's clients](etcd.md#differences) has the differences that concern no single field.
+[Use etcd's clients](etcd.md#differences) lists the general differences.
 
 <!-- test/integration/etcd/api-page/api-page.long.test.ts writes this page, with REWRITE=1. -->
 
