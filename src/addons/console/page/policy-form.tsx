@@ -15,7 +15,7 @@ import { href } from './route.ts';
 import { call, type ResponseOf, useLive } from './server.ts';
 
 /** What each setting of the membership policy means, by its name. Source:
- * docs/guides/operating.md. */
+ * docs/reference/configuration.md. */
 const meanings: Readonly<Record<string, string>> = {
   voters: 'The maximum number of voters: 1, 3, 5 or 7',
   least: 'The minimum number of voters that changes leave',

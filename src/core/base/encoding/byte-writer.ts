@@ -3,7 +3,7 @@
  * many messages share. `finish` returns the written bytes as a view, and the next message follows
  * in the same slab. So a run of small messages costs one allocation and no copy, and is contiguous
  * in memory. Returned bytes are never changed. All numbers are little-endian. Counters are u64 and
- * must be safe integers (docs/design/storage.md).
+ * must be safe integers, because they are read back as numbers.
  */
 
 import { encodeUtf8, utf8Length } from '../text/utf8.ts';

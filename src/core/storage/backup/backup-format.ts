@@ -1,7 +1,7 @@
 /**
  * The format of a backup file: a preamble, then frames like those of snapshots, and between them
  * the unchanged file of a snapshot with the state. The description of the backup is JSON, so it can
- * be read at the beginning of the file without tools. Source: docs/design/storage.md.
+ * be read at the beginning of the file without tools.
  *
  *     preamble  magic 8 bytes · format u32 · lowest format a reader must support u32 · CRC u32
  *     frame     kind u8 · length of the payload u32 · payload · CRC u32 of the frame so far

@@ -28,7 +28,7 @@ export interface DamagedRange {
 
 /**
  * Whether an operation failed for lack of space: the disk is full, or a quota is used up. This is
- * the only disk error that a server waits out; all others are fatal (docs/design/storage.md).
+ * the only disk error that a server waits out; all others are fatal (docs/adr/0016).
  */
 export function isOutOfSpace({ code }: DiskError): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT';

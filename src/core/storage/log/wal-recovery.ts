@@ -6,7 +6,8 @@
  * mark of the clean stop may itself be only in the page cache (the simulator lost acknowledged
  * entries that way). After a crash, the next opening does all this again. Rewriting needs space. On
  * a full disk, a log that ends in a mark rewrites only that mark, in place. Any other log deletes
- * the reserve or the prepared next segment. Source: docs/design/storage.md.
+ * the reserve or the prepared next segment.
+ * How damage differs from a torn tail: docs/design/storage.md.
  */
 
 import { ProgressLog } from '../../base/progress-log.ts';
@@ -166,7 +167,7 @@ function takeSegment(
   const content = made?.content ?? null;
   if (content !== null) return deps.clock.afterTurn(() => done(walk.take(segmentId, content)));
   readWhole(deps.disk, segmentPath(options.directory, segmentId), (error, bytes) => {
-    // An unreadable segment is damage, never the end of the log (docs/design/storage.md).
+    // An unreadable segment is damage, never the end of the log.
     if (error !== null && noDamage.has(error.code)) done(error);
     else if (error !== null) done({ code: 'DAMAGED', message: error.message });
     else done(walk.take(segmentId, bytes));

@@ -3,7 +3,7 @@
  * wait and share the next write (group commit). A write ends when it is on disk, because segments
  * are opened `dataSync`. Then the index is updated and the callbacks are called in order. A write
  * without disk space waits (`disk-space-guard.ts`). Any other failure is fatal, and no callback is
- * called any more (docs/design/storage.md). `open-wal.ts` creates and opens logs, `batch.ts` has
+ * called any more (docs/adr/0016). `open-wal.ts` creates and opens logs, `batch.ts` has
  * the format of batches, and `wal-reader.ts` reads them.
  *
  * Invariant: a byte of a segment never changes once it was written, and a write starts only when

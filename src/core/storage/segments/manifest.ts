@@ -6,7 +6,7 @@
  *
  * Invariant: replacing this file is the only step that moves the log from one state to the next.
  * Everything that a manifest names is on disk before the manifest is, and is not removed while the
- * manifest is valid (docs/design/storage.md).
+ * manifest is valid.
  */
 
 import * as v from 'valibot';
@@ -35,7 +35,7 @@ const format = 1;
 export const foreignSegmentsFrom = 500_000_000_000;
 
 /** Segments from this id on were written by the cleaner, which copies the remaining stream records
- * out of older archived segments. */
+ * out of older archived segments. So the names of the cleaner's files begin with the digit 9. */
 export const cleanedSegmentsFrom = 900_000_000_000;
 
 /** Whether a segment contains entries from another server, as they were received. */

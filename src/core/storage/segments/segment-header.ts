@@ -1,8 +1,7 @@
 /**
  * The first sector of a segment file. It names the log's owner and the segment, and contains the
  * end of the previous segment. It is written together with the segment's first batch, so a valid
- * header proves that the previous segment was on disk up to `previousEnd`. Source:
- * docs/design/storage.md.
+ * header proves that the previous segment was on disk up to `previousEnd`.
  *
  * Layout, little-endian: magic 8 bytes · format u32 · readerMin u32 · segmentId u64 · memberId u64
  * · firstSequence u64 · previousEnd u32 · clusterId (u32 length, UTF-8) · zeros · CRC-32 in the

@@ -445,7 +445,7 @@ function readEnd(file: DiskFile, { last, from }: EndPart): Step {
 /**
  * Truncates a file after its valid part and syncs it. The last write may exist only in the page
  * cache, because it failed or the process ended first. A sync alone would then never write those
- * pages (docs/design/storage.md), so that part is written again.
+ * pages, so that part is written again.
  */
 function syncFile(disk: Disk, path: string, { last, from }: EndPart, done: Done): void {
   const steps: FileSteps = (file) => [

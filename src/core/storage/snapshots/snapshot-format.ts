@@ -3,7 +3,6 @@
  * is a preamble, then frames: the header, chunks of rows, the end. The CRC of each frame is seeded
  * with the CRC of the previous frame, so a frame in the wrong place or of another file is invalid.
  * A truncated file has no end. The content of chunks is defined in state/snapshots/state-codec.ts.
- * Source: docs/design/storage.md.
  *
  *     preamble  magic 8 bytes · format u32 · lowest format a reader must support u32 · CRC u32
  *     frame     kind u8 · length of the payload u32 · payload · CRC u32 of the frame so far

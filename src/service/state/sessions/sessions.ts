@@ -148,7 +148,8 @@ export class Sessions implements StatePart<SessionCommand, Row> {
 
   /** Decides by a command's session and sequence number whether to apply the command, repeat its
    * stored reply, or reject it. After `proceed` the caller must call `store`. The other outcomes
-   * use up no sequence number. */
+   * use up no sequence number. Nor does a command that never reached the log: a client may give its
+   * number to a new command, if it is certain that no later command has reached the log either. */
   admit(tag: SessionTag): Admission {
     const { session: id, sequence, acknowledgedBelow } = tag;
     const session = this.#byId.get(id);

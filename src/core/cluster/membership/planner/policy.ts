@@ -45,9 +45,9 @@ export interface MembershipPolicy {
    */
   readonly leaderZones: readonly string[];
   /**
-   * The most memory for the history of keys, MiB. The state machine reads this setting from the log
-   * by itself; the planner ignores it.
-   * @default 64
+   * The most disk space for the history of keys, MiB. The state machine reads this setting from the
+   * log by itself; the planner ignores it.
+   * @default 512
    */
   readonly historyMib: number;
   /**

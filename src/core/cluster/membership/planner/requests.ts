@@ -77,6 +77,8 @@ function whyVoterStays(before: PlannerInput, input: PlannerInput, removal: Remov
       'start another server first, or use members remove --force'
     );
   }
+  // Even with `force`, a majority must remain without the drained voters, which may stop at any
+  // time. A cluster that lacks such a majority already is not made to wait for one.
   return whyNoMajority(before, voters) === null ? whyNoMajority(input, ids) : null;
 }
 
