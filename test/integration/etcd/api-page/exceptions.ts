@@ -75,7 +75,8 @@ export const different: Readonly<Record<string, string>> = {
     'In a response with past events, the header has the revision of the last event, not the newest revision of the store.',
   'LeaseLeasesResponse.leases': 'The leases are sorted by ID, not by their remaining time.',
   'MemberAdd.peerURLs': 'The call only records the member, which has no vote until it has joined.',
-  'MemberPromote.ID': 'Quorate decides who votes. The call succeeds once the member has caught up.',
+  'MemberPromote.ID':
+    'The call does not give the member a vote, because Quorate itself decides who votes. The call succeeds once the member has caught up.',
   'MemberUpdate.peerURLs': 'The call changes only the URLs that `MemberList` shows.',
   'StatusResponse.dbSize': memory,
   'StatusResponse.dbSizeInUse': memory,
@@ -86,7 +87,8 @@ export const different: Readonly<Record<string, string>> = {
   'AuthenticateResponse.token': 'The token is always a JWT that the cluster signs itself.',
 };
 
-const noDowngrade = "Quorate has no older versions of etcd's storage.";
+const noDowngrade =
+  "Quorate does not use etcd's storage format, so it cannot downgrade that format.";
 const onlyByKey = 'As in etcd, `RangeStream` sorts by ascending key, and has no filters.';
 const notOfStream = `sort_order sort_target min_mod_revision max_mod_revision min_create_revision
   max_create_revision`.split(/\s+/);

@@ -13,10 +13,11 @@ etcd 3.7. Each of their fields works as in etcd, unless the page has a note on t
 
 <!-- test/integration/etcd/api-page/api-page.long.test.ts writes this page, with REWRITE=1. -->
 
-Tests use every field that works, and compare many calls with a running etcd 3.5. What
-[came with etcd 3.6 and 3.7](etcd.md#etcd-36-and-37) follows etcd's source, and was not compared
-with a running etcd. Tests compare \`RangeStream\` with Quorate's own \`Range\`. Neither Go's client
-3.7 nor the API server of Kubernetes 1.37, which uses that call, has run on Quorate.
+Tests use every field that works, and compare many calls with a running etcd 3.5. The
+[features that are new in etcd 3.6 and 3.7](etcd.md#etcd-36-and-37) follow etcd's source code, but
+were not compared with a running etcd. One of them is \`RangeStream\`, which the API server of
+Kubernetes 1.37 uses. Tests compare that call only with Quorate's own \`Range\`. Quorate has not been
+tested with Kubernetes 1.37, or with version 3.7 of etcd's client for Go.
 `;
 
 /**
