@@ -136,7 +136,7 @@ function zooKeeperOperations(stage: Stage): readonly Operation[] {
       stage.address,
       paths.filter((path) => !isFree(path)),
       'read metrics',
-      'GET /commands/ others',
+      'GET /commands/WORD for all other reports',
     ),
   ];
 }
@@ -156,8 +156,8 @@ function consoleOperations({ address }: Stage): readonly Operation[] {
   // A backup starts a program, which takes seconds. All actions have the same check.
   const quick = consoleCalls.write.filter((name) => name !== 'SaveBackup');
   return [
-    post('each read, and the event stream', consoleCalls.read),
-    post('each action', quick),
+    post('viewing anything in the console', consoleCalls.read),
+    post('any action in the console', quick),
     get(address, ['/metrics'], 'read metrics'),
   ];
 }
