@@ -69,7 +69,7 @@ const settings = {
     byDefault: 'derived from `advertise`',
   }),
   maxTxnOps: setting(whole(1, txnOpsMax), '128', {
-    help: "most operations in one of etcd's transactions",
+    help: "maximum number of operations in one of etcd's transactions",
   }),
   maxRequestBytes: setting(size(1, commandBytesMax), '1.5MiB', {
     help: "largest write through etcd's API",
@@ -87,7 +87,7 @@ const settings = {
     help: '[size limit of the history](etcd.md#history) of keys, if the [membership policy](#membership-policy) sets none',
     details:
       'The leader stores this value in the policy. To change it later, use `quorate policy set`',
-    byDefault: `the policy's ${keyHistorySetting.initial}`,
+    byDefault: `the policy's value, which is ${keyHistorySetting.initial} MiB by default`,
   }),
 };
 

@@ -34,7 +34,7 @@ const settings = {
     help: "largest request, like ZooKeeper's `jute.maxbuffer`",
   }),
   zookeeperSuperDigest: setting(text('user:hash', 'user:hash', /^[^:]*:[\w+/]{27}=$/), null, {
-    help: "the login, as `user:hash`, that no ACL restricts, like ZooKeeper's `superDigest`",
+    help: "`user:hash` of the super user, whom no ACL restricts, like ZooKeeper's `superDigest`",
   }),
   zookeeperJaasFile: setting(file, null, {
     help: "ZooKeeper's JAAS file, with the users for SASL DIGEST-MD5",

@@ -71,15 +71,15 @@ const server = {
   cluster: setting(name, null, {
     help: 'name of the cluster',
     details: 'Servers ignore each other if their cluster names differ',
-    byDefault: `the name taken from the data directory or the \`peers\`, else \`${clusterNameDefault}\``,
+    byDefault: `the name in the data directory, else that of the peers' cluster, else \`${clusterNameDefault}\``,
   }),
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
     details:
-      '`srv` means one for each SRV record that `peers-srv` finds. ' +
-      'A server with peers and the value 1 only joins a cluster, and never creates one',
+      'The value `srv` stands for the number of SRV records that `peers-srv` finds. ' +
+      'A server that has peers and `expect: 1` only joins a cluster, and never creates one',
     byDefault:
-      'this server and its `peers`, if their lists of peers all lead to one another, as when all have the same list',
+      'this server and its `peers` create the cluster if they all [name each other as peers](../design/cluster.md#1-discovery)',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',
@@ -87,7 +87,7 @@ const server = {
     details:
       'If the server has `peers`, it waits 3 s, ' +
       'and creates the cluster only if none of the peers is in a cluster. ' +
-      'Pass this option for one start only',
+      'Omit this option at later starts, or the server may create a second cluster after it loses its disk',
   }),
   data: setting(directory, null, {
     help: '[data directory](data-directory.md)',
@@ -95,7 +95,7 @@ const server = {
     byDefault: '`data/<id>`',
   }),
   zone: setting(name, null, {
-    help: 'location of this server that can fail as a whole, such as a rack or a site',
+    help: 'name of the rack or site of this server; all servers of a zone may fail together',
     details:
       'The cluster keeps its voters [spread over the zones](../guides/placement.md#zones-and-hosts)',
   }),
@@ -133,13 +133,15 @@ const network = {
       'A new server then [joins the cluster that it finds](../guides/operating.md#create-a-cluster)',
   }),
   allowHost: setting(listOf(text('name', 'a host name', /^[\w.-]{1,253}$/)), [], {
-    help: 'host names that HTTP requests may use for this server, besides those of its addresses',
+    help: 'more host names by which HTTP clients may reach this server, such as that of a load balancer',
+    details:
+      'You need not list IP addresses, `localhost`, or the names in `listen` and `advertise`',
   }),
   hostWhitelist: setting(listOf(hostPattern), [], {
-    help: 'serve JSON only to requests for these host names, or `*` for all',
+    help: 'the only host names by which clients of the JSON API may reach this server; `*` allows all names',
     details:
-      'As in etcd, this list applies to requests for JSON and `/metrics` without TLS, ' +
-      'and not to the console or to `metrics-listen`',
+      'As in etcd, the list also applies to `/metrics`. ' +
+      'It does not apply to requests over TLS, to the console, or to the port in `metrics-listen`',
   }),
 };
 
@@ -160,8 +162,8 @@ const security = {
     byDefault: "only root and the server's own account",
   }),
   tls: setting(yesOrNo, 'no', {
-    help: "use [TLS with the cluster's own certificates](../guides/security.md#tls) (`quorate cert new`)",
-    details: 'This requires that the cluster has a secret',
+    help: "use [TLS with the cluster's own certificates](../guides/security.md#tls)",
+    details: 'The cluster must have a secret. `quorate cert new` makes certificates for clients',
   }),
   requireClientCert: setting(yesOrNo, 'no', {
     help: 'with `tls`, require a certificate even from clients that have a password',
@@ -236,10 +238,13 @@ const elections = {
   heartbeatInterval: setting(duration(1, 60_000), '50ms', {
     help: 'time between heartbeats of the leader',
     details:
-      'When the cluster has had no write or read for 2 s, this interval and the election timeouts grow by 200 ms',
+      'After 2 s without a write or a read, the cluster is idle. ' +
+      'While it is idle, this interval and the election timeouts are 200 ms longer',
   }),
   maxMissedHeartbeats: setting(whole(0, 1000), '0', {
-    help: 'raise the election timeout to at least this many times `heartbeat-interval`',
+    help: 'minimum election timeout, counted in heartbeat intervals',
+    details:
+      'For example, with the value 10 and a `heartbeat-interval` of 50 ms, the election timeout is at least 500 ms',
   }),
   voters: setting(whole(1, 7), '5', {
     help: 'maximum number of voters, which must be odd',
@@ -253,8 +258,10 @@ const elections = {
 
 const storage = {
   memoryBytesMax: setting(size(256 * mebibyte, 1e15), null, {
-    help: '[amount of memory](limits.md#memory-and-disk) by which a server sizes its buffers and queues',
-    details: 'We advise 512 MiB or more. Use the same value on all servers',
+    help: '[amount of memory](limits.md#memory-and-disk) that the server plans to use',
+    details:
+      'The server sizes its buffers and queues to fit this amount. ' +
+      'We advise 512 MiB or more. Use the same value on all servers',
     byDefault: "the container's limit, or half of the machine's memory",
   }),
   stateBytesMax: setting(size(0, 1e15), null, {
@@ -273,7 +280,7 @@ const storage = {
     details: 'The size is rounded down to whole MiB. On a small disk, the files are smaller',
   }),
   snapshotEntries: setting(whole(1, 1e9), '50000', {
-    help: 'most log entries between two [checkpoints](../design/storage.md#checkpoints)',
+    help: 'maximum number of log entries between two [checkpoints](../design/storage.md#checkpoints)',
   }),
   catchUpBytes: setting(size(0, 1e15), '512MiB', {
     help: 'how much of its log a server keeps, so that lagging servers can catch up from it',
@@ -309,8 +316,10 @@ const backups = {
     help: 'file with the secret key that [encrypts](../guides/backups.md#encryption) the backups',
   }),
   restoreFrom: setting(location, null, {
-    help: 'location of the backups from which servers without data [rebuild a lost cluster](../guides/backups.md#rebuild-a-lost-cluster), once',
-    details: 'A server with this setting never creates an empty cluster',
+    help: 'location of the backups from which servers without data [rebuild a lost cluster](../guides/backups.md#rebuild-a-lost-cluster)',
+    details:
+      'The restore happens only once, even if you keep the setting. ' +
+      'A server with this setting never creates an empty cluster',
   }),
   restoreTo: setting(pointInTime, null, {
     help: 'time or revision to which `restore-from` restores the data',
