@@ -7,6 +7,7 @@ import type { Mutant } from './mutant.ts';
 
 const killer = { file: 'sim/scenarios/entity-worlds.long.test.ts', test: 'money is kept' };
 const controls = 'unit/addons/entities/controls.test.ts';
+const repeats = 'unit/addons/entities/repeats.test.ts';
 const folder = 'src/addons/entities';
 
 export const entityMutants: readonly Mutant[] = [
@@ -171,5 +172,29 @@ export const entityMutants: readonly Mutant[] = [
     to: 'entity.shard.isOpen',
     killer: { file: controls, test: 'waits for the transaction that holds' },
     why: 'an entity is deleted after its operator was told that nothing was done',
+  },
+  {
+    name: 'entity-repeat-begins-a-forgotten-call',
+    file: `${folder}/shard-host.ts`,
+    from: 'request.isQuestion && !isKnown',
+    to: 'false',
+    killer: { file: repeats, test: 'a result that crosses a repeat' },
+    why: 'a method that writes nothing runs twice when its reply crosses a repeat',
+  },
+  {
+    name: 'entity-repeat-misses-a-closed-queue',
+    file: `${folder}/caller-queue.ts`,
+    from: '(task.hasBegun || !this.isClosed)',
+    to: '!this.isClosed',
+    killer: { file: repeats, test: 'a large result that holds back' },
+    why: 'a method with a large result runs twice when another call waits behind it',
+  },
+  {
+    name: 'entity-repeat-keeps-later-outcomes',
+    file: `${folder}/attempts.ts`,
+    from: 'of first.line?.calls ?? []) call.trail.cancel()',
+    to: 'of calls) call.trail.cancel()',
+    killer: { file: repeats, test: 'drops the outcomes' },
+    why: 'a read does not see the write that its own caller has made before it',
   },
 ];

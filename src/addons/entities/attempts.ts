@@ -1,8 +1,12 @@
 /**
  * Sends one attempt of a caller's oldest calls to the owner of their entity, and reads its reply.
  * For each host it has a window, and a reading of the clock by which a request says when it is too
- * late. A large argument travels once: a repeat is first a question without it, and the host takes
- * the argument of the attempt that it still works on (held-arguments.ts).
+ * late.
+ *
+ * A host forgets a call when it replies, and that reply may cross a repeat. So a repeat is first a
+ * question, which a host refuses if it has forgotten the call. Messages keep their order, so the
+ * reply is here before that refusal (trail.ts). A question leaves a large argument out, and the
+ * host takes that of the attempt that it still works on (held-arguments.ts).
  *
  * Invariant: a call counts as sent only when its attempt has got room in the window. No call leaves
  * after its caller was told that it did nothing.
@@ -115,13 +119,14 @@ export class Attempts {
   /** Never rejects. @returns the outcomes of the first calls, at least of one */
   async send(attempt: Attempt, waits: Waits): Promise<readonly Outcome[]> {
     const { calls, owner } = attempt;
-    const [{ ask, trail }] = calls;
+    const [{ trail }] = calls;
     const known = this.#hosts.get(owner.value) ?? this.#meet(owner.value);
-    const isLarge = calls.length === 1 && ask.argument.length >= largeArgumentBytes;
     // A host refuses a request without a reading of its clock, and its reply has one.
-    if (isLarge && (known.host === '' || (trail.hasBegun && known.takesMore))) {
+    const sparesArgument =
+      isLarge(calls) && (known.host === '' || (trail.hasBegun && known.takesMore));
+    if (sparesArgument || (trail.isAlive && known.takesMore)) {
       const outcomes = await this.#exchange(attempt, known, true, waits);
-      if (!outcomes.some((outcome) => 'needsArgument' in outcome)) return outcomes;
+      if (!outcomes.some((outcome) => 'isUnknown' in outcome)) return outcomes;
     }
     return await this.#exchange(attempt, known, false, waits);
   }
@@ -131,34 +136,34 @@ export class Attempts {
     const { calls, owner, held, timeoutMillis: patienceMillis } = attempt;
     const [first] = calls;
     const topic = this.#topics.of(first, calls);
+    const omitsArgument = isQuestion && isLarge(calls);
+    const read = (reply: Reply) =>
+      this.#topics.answered(calls, topic, this.#outcomesOf(calls, reply));
     let sent = null as SentCall<Reply> | null;
     const send = (transitMillis: number, left: () => void) => {
-      if (first.trail.hasReply || !calls.every(({ isOpen }) => isOpen)) return null;
+      if (first.trail.outcome !== null || !calls.every(({ isOpen }) => isOpen)) return null;
       const request = this.#requestOf(attempt, known, transitMillis);
       for (const call of calls) {
         call.sentTo = held;
         call.trail.hasBegun = true;
-        if (!isQuestion) call.trail.cancel();
       }
-      const data = isQuestion ? questionOf(request, known) : request;
+      // The outcome of a later call may rest on a run that this request replaces.
+      if (!isQuestion && first.trail.isAlive) {
+        for (const call of first.line?.calls ?? []) call.trail.cancel();
+      }
+      const data = isQuestion ? questionOf(request, known, omitsArgument) : request;
       sent = this.#core.program.request(owner.value, topic, data, left);
       return sent;
     };
-    const bytes = isQuestion ? 0 : calls.reduce((sum, { ask }) => sum + ask.argument.length, 0);
+    const bytes = omitsArgument ? 0 : calls.reduce((sum, { ask }) => sum + ask.argument.length, 0);
     const isUrgent = first.trail.hasBegun || Boolean(first.maker?.branch);
     const { answer, cancel } = known.window.run({ bytes, isUrgent, patienceMillis, send });
     waits(cancel);
     try {
       const end = await answer;
-      if (typeof end !== 'string') {
-        const outcomes = this.#outcomesOf(calls, this.#heard(known, end.answer));
-        return this.#topics.answered(calls, topic, outcomes);
-      }
-      if (sent !== null && first.isOpen && calls.length === 1) first.trail.keep(sent);
-      else sent?.cancel();
-      const late = first.trail.takeReply();
-      const silent = calls.map((): Outcome => ({ again: silences[end] }));
-      return late === null ? silent : [...this.#outcomesOf(calls, late), ...silent.slice(1)];
+      if (typeof end !== 'string') return read(this.#heard(known, end.answer));
+      if (sent !== null) keepListening(calls, sent, read);
+      return calls.map(({ trail }) => trail.outcome ?? { again: silences[end] });
     } catch (error) {
       if (hasCode(error, 'PERMISSION_DENIED')) {
         const { code, message } = error as QuorateError;
@@ -248,10 +253,43 @@ function hidesMethod(calls: Attempt['calls']): boolean {
   return maker?.isNested || (hasTravelledWithOthers && calls.some((call) => call.isInDoubt));
 }
 
+/** Whether a question leaves the argument out. A host holds only that of a request's first call. */
+function isLarge(calls: Attempt['calls']): boolean {
+  const [{ ask, hasTravelledWithOthers }] = calls;
+  return calls.length === 1 && !hasTravelledWithOthers && ask.argument.length >= largeArgumentBytes;
+}
+
 /** A host that takes no questions must refuse one, or it would run the method without argument. */
-function questionOf(request: Request, { takesMore }: KnownHost): Request {
+function questionOf(request: Request, { takesMore }: KnownHost, omitsArgument: boolean): Request {
   const host = takesMore ? request.host : '';
-  return { ...request, host, argument: new Uint8Array(), isQuestion: true };
+  const argument = omitsArgument ? new Uint8Array() : request.argument;
+  return { ...request, host, argument, isQuestion: true };
+}
+
+/** Puts an attempt that was given up on the trails of its calls, until the last has let it go. */
+function keepListening(
+  calls: Attempt['calls'],
+  sent: SentCall<Reply>,
+  read: (reply: Reply) => readonly Outcome[],
+): void {
+  let listeners = calls.length;
+  const cancel = (): void => {
+    listeners -= 1;
+    if (listeners === 0) sent.cancel();
+  };
+  // An `again` holds for all later calls too.
+  const finals = sent.answer.then(
+    (reply) => {
+      const outcomes = read(reply);
+      const repeated = outcomes.findIndex((outcome) => 'again' in outcome);
+      return repeated < 0 ? outcomes : outcomes.slice(0, repeated);
+    },
+    () => [],
+  );
+  for (const [at, { isOpen, trail }] of calls.entries()) {
+    if (isOpen) trail.keep({ answer: finals.then((outcomes) => outcomes[at]), cancel });
+    else cancel();
+  }
 }
 
 /** An operation of `also` can fail with NOT_FOUND too. */

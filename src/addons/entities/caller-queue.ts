@@ -3,7 +3,8 @@
  * waiting for the commit of the call before it, and one reply has the outcomes of many.
  *
  * Invariant: no call begins after an earlier one that its caller will repeat. So the queue closes
- * as soon as a call gets `again`, or its commit fails. The next request begins a new queue.
+ * as soon as a call gets `again`, or its commit fails. The next request begins a new queue, unless
+ * it still has to fetch the outcome of a call that has begun.
  */
 
 import type { Timer } from '../../core/base/clock.ts';
@@ -71,6 +72,12 @@ export class CallerQueue implements Caller {
     return waiting.map(({ method }) => method);
   }
 
+  /** Whether a repeat of this call gets its outcome here. */
+  has(call: number): boolean {
+    const task = this.#known.get(call);
+    return task !== undefined && (task.hasBegun || !this.isClosed);
+  }
+
   /** Takes an attempt, which replaces the one before it. */
   take(request: Request, answer: Answer): void {
     this.#reply([replaced]);
@@ -85,6 +92,7 @@ export class CallerQueue implements Caller {
         () => new CallTask(this, call, method),
       );
       task.wanted = call;
+      if (this.isClosed && task.number > this.#reached) task.outcome ??= behindRepeat;
       return task;
     };
     const more = (request.more ?? []).map((call) => taskOf(call, call.method));

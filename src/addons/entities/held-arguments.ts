@@ -6,7 +6,7 @@
  * Until then it counts against the memory for messages.
  */
 
-import { largeArgumentBytes, needsArgument, type Outcome, type Request } from './protocol.ts';
+import { largeArgumentBytes, type Outcome, type Request, unknownCall } from './protocol.ts';
 
 type Outcomes = Promise<readonly Outcome[]>;
 
@@ -24,11 +24,12 @@ export class HeldArguments {
   /** Serves a request or a question. @param run gets a request with its argument */
   serve(request: Request, run: (whole: Request) => Outcomes): Outcomes {
     const { caller, call, argument, isQuestion } = request;
-    if (!isQuestion && argument.length < largeArgumentBytes) return run(request);
+    const isLeftOut = isQuestion && argument.length === 0;
+    if (!isLeftOut && argument.length < largeArgumentBytes) return run(request);
     const key = `${caller} ${call}`;
-    if (!isQuestion) return this.#hold(key, { argument, latest: run(request) });
+    if (!isLeftOut) return this.#hold(key, { argument, latest: run(request) });
     const held = this.#held.get(key);
-    if (held === undefined) return Promise.resolve([needsArgument]);
+    if (held === undefined) return Promise.resolve([unknownCall]);
     held.latest = run({ ...request, argument: held.argument });
     return held.latest;
   }

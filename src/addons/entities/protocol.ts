@@ -20,7 +20,7 @@ const valueBytesMax = 1_000_000;
 /** The longest time between the sending of a request and the start of its method, milliseconds. */
 export const windowMillisMax = 16_000;
 
-/** From this size on, a repeat is first a question without its argument, bytes. */
+/** From this size on, a question leaves its argument out, bytes. */
 export const largeArgumentBytes = 16 * 1024;
 
 /** In `waiting`: a shard cannot move until this call has ended. */
@@ -103,7 +103,8 @@ export const request = v.object({
   transaction: v.optional(transaction),
   /** The caller's next calls. Only calls without `once` travel together. */
   more: v.optional(v.array(call)),
-  /** Whether the argument is left out, because the host may still have it. Not for 0.3.0. */
+  /** Whether the host must refuse the request if it has forgotten the first call. An empty argument
+   * is then one that was left out, because the host may still have it. Not for 0.3.0. */
   isQuestion: v.optional(v.boolean()),
   /** Set by the host: the request has come on the topic of its method (method-topics.ts). */
   isLimited: v.optional(v.boolean()),
@@ -188,9 +189,9 @@ export const notHere = again('the owner of the entity is changing');
 export const busyMark = 'the entity is busy';
 
 /** The outcome of a question about a call that the host does not work on. */
-export const needsArgument = {
-  again: { code: 'UNREACHABLE', message: 'its owner does not have the argument' },
-  needsArgument: true,
+export const unknownCall = {
+  again: { code: 'UNREACHABLE', message: 'its owner does not have the call' },
+  isUnknown: true,
 } as const;
 
 /** A request that every host refuses at once, because it names no host. */

@@ -13,7 +13,7 @@ import type { HostDeps } from './host-deps.ts';
 import { type Delivery, deliver } from './inbox.ts';
 import type { Due, TimeIndex } from './names.ts';
 import type { OwnedShard } from './owned-shard.ts';
-import { moving, type Notice, type Request } from './protocol.ts';
+import { moving, type Notice, type Request, unknownCall } from './protocol.ts';
 import { type Handled, Inheritance } from './timed-tasks.ts';
 
 /** Most callers that may wait for one entity. */
@@ -72,11 +72,13 @@ export class ShardHost {
 
   /** Puts a caller's calls in line. */
   call(request: Request, user: string | null, answer: Answer): void {
-    const { entity, callers } = this.resident(request.id);
-    const { caller, transaction } = request;
+    const { id, caller, transaction } = request;
+    let queue = this.residents.get(id)?.callers.get(caller);
+    const isKnown = queue?.has(request.call) === true;
+    if (request.isQuestion && !isKnown) return answer([unknownCall]);
+    const { entity, callers } = this.resident(id);
     entity.wasCalled = true;
-    let queue = callers.get(caller);
-    if (queue === undefined || queue.isClosed) {
+    if (queue === undefined || (queue.isClosed && !isKnown)) {
       const isHolder =
         transaction !== undefined && transaction.id === holds.get(entity)?.transaction;
       if (callers.size >= callersMax && !isHolder) {

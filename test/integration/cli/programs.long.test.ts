@@ -46,13 +46,7 @@ test('top names the slow method or handler of a program, and the delay of its ev
     await using shop = await join('shop');
     await using mailer = await join('mailer');
     const hosting = { load: () => ({}), ttlMillis: 60_000 };
-    // The outcome of a call that writes nothing is not stored, so a repeat may run it again.
-    let payments = 0;
-    const pay = () => {
-      payments += 1;
-      return sleep(3000);
-    };
-    const methods = { pay };
+    const methods = { pay: () => sleep(3000) };
     await bank.entities('accounts', { ...hosting, methods }).ready();
     const account = shop.entities<object, typeof methods>('accounts').get('ann');
     const carts = shop.entities('carts', { ...hosting, methods: { buy: () => account.pay() } });
@@ -64,9 +58,7 @@ test('top names the slow method or handler of a program, and the delay of its ev
     const reportOf = async ({ name }: Client) =>
       (await operator.top()).slowPrograms.find((one) => one.name === name)?.workload;
     for (const program of [bank, shop, mailer]) {
-      const runs = () => (program === bank ? payments : 1);
-      const isReported = async () => (await reportOf(program))?.runs === runs();
-      await eventually('the report of the runs', isReported);
+      await eventually('the report of the run', async () => (await reportOf(program))?.runs === 1);
     }
     // All three share the event loop that the mailer has blocked.
     const ofMailer = await reportOf(mailer);
@@ -78,7 +70,7 @@ test('top names the slow method or handler of a program, and the delay of its ev
     assert.match(text, 'SLOW PROGRAM USER SERVER LOOP DELAY RUNS MEAN SLOWEST TOOK');
     assert.match(
       text,
-      new RegExp(`${bank.name} root \\S+ \\d+ ms ${payments} \\d{4,} ms accounts/pay \\d{4,} ms`),
+      new RegExp(`${bank.name} root \\S+ \\d+ ms 1 \\d{4,} ms accounts/pay \\d{4,} ms`),
     );
   }));
 
