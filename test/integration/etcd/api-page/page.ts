@@ -16,8 +16,8 @@ etcd 3.7. Each of their fields works as in etcd, unless the page has a note on t
 Tests use every field that works, and compare many calls with a running etcd 3.5. The
 [features that are new in etcd 3.6 and 3.7](etcd.md#etcd-36-and-37) follow etcd's source code, but
 were not compared with a running etcd. One of them is \`RangeStream\`, which the API server of
-Kubernetes 1.37 uses. Tests compare that call only with Quorate's own \`Range\`. Quorate has not been
-tested with Kubernetes 1.37, or with version 3.7 of etcd's client for Go.
+Kubernetes 1.37 uses. Tests compare that call only with Quorate's own \`Range\`. Quorate has not
+been tested with Kubernetes 1.37, or with version 3.7 of etcd's client for Go.
 `;
 
 /**
