@@ -9,7 +9,7 @@ const head = `# etcd's API, field by field
 
 Use this page to check whether a call that your program makes works on Quorate. It names all RPCs of
 etcd 3.7. Each of their fields works as in etcd, unless the page has a note on that field.
-[Use etcd's clients](etcd.md#differences) lists the general differences.
+Another page lists the [general differences from etcd](etcd.md#differences).
 
 <!-- test/integration/etcd/api-page/api-page.long.test.ts writes this page, with REWRITE=1. -->
 
