@@ -84,9 +84,11 @@ const settings = {
       'If it is `revision`, give a number of revisions',
   }),
   historyMib: setting(size(keyHistorySetting.least, keyHistorySetting.most, mebibyte), null, {
-    help: '[size limit of the history](etcd.md#history) of keys, if the [membership policy](#membership-policy) sets none',
+    help: 'initial [size limit of the history](etcd.md#history) of keys',
     details:
-      'The leader stores this value in the policy. To change it later, use `quorate policy set`',
+      'If `history-mib` has not been set in the [membership policy](#membership-policy), ' +
+      'the leader copies this setting into the policy. ' +
+      'To change the limit after that, use `quorate policy set`',
     byDefault: `the policy's value, which is ${keyHistorySetting.initial} MiB by default`,
   }),
 };

@@ -70,16 +70,19 @@ const server = {
   }),
   cluster: setting(name, null, {
     help: 'name of the cluster',
-    details: 'Servers ignore each other if their cluster names differ',
+    details:
+      'Servers ignore each other if their cluster names differ. ' +
+      'Without this setting, a server keeps the cluster name that its data directory records. ' +
+      'A new server takes the name of the cluster that its peers are in',
     byDefault: `the name in the data directory, else that of the peers' cluster, else \`${clusterNameDefault}\``,
   }),
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
     details:
+      'Without this setting, new servers create the cluster together ' +
+      'if they all [name each other as peers](../design/cluster.md#1-discovery). ' +
       'The value `srv` stands for the number of SRV records that `peers-srv` finds. ' +
-      'A server that has peers and `expect: 1` only joins a cluster, and never creates one',
-    byDefault:
-      'this server and its `peers` create the cluster if they all [name each other as peers](../design/cluster.md#1-discovery)',
+      'If a server with `peers` must only join a cluster, and never create one, set `expect: 1`',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',
@@ -87,7 +90,9 @@ const server = {
     details:
       'If the server has `peers`, it waits 3 s, ' +
       'and creates the cluster only if none of the peers is in a cluster. ' +
-      'Omit this option at later starts, or the server may create a second cluster after it loses its disk',
+      'Use this option only for the first start. ' +
+      'If you keep it and the server loses its disk, ' +
+      'the empty server may create a second cluster instead of rejoining the first',
   }),
   data: setting(directory, null, {
     help: '[data directory](data-directory.md)',
@@ -111,7 +116,7 @@ const server = {
   }),
   tags: setting(tags, null, {
     help: '[tags](members.md#tags) that describe this server to all members and clients',
-    details: 'In a YAML file, you can also write them as a map',
+    details: 'Write them as `name=value,name=value`, or as a map in a YAML file',
   }),
   leaveOnStop: setting(yesOrNo, 'no', {
     help: 'leave the cluster each time this server stops',
@@ -140,7 +145,8 @@ const network = {
   hostWhitelist: setting(listOf(hostPattern), [], {
     help: 'the only host names by which clients of the JSON API may reach this server; `*` allows all names',
     details:
-      'As in etcd, the list also applies to `/metrics`. ' +
+      'For that API and for `/metrics`, the list replaces the names that are otherwise allowed, ' +
+      'including those in `allow-host`. ' +
       'It does not apply to requests over TLS, to the console, or to the port in `metrics-listen`',
   }),
 };
@@ -148,8 +154,9 @@ const network = {
 const security = {
   secretFile: setting(file, null, {
     help: 'file with the [secret](../guides/security.md#the-secret) of the cluster',
-    byDefault:
-      'the server [finds or makes a secret](access.md#which-secret-a-server-uses), if other machines can connect',
+    details:
+      'Without this setting, a server that other machines can reach ' +
+      '[finds or makes a secret](access.md#which-secret-a-server-uses) by itself',
   }),
   open: setting(yesOrNo, 'no', {
     help: 'use no secret, and [let anyone in](access.md#open-servers)',
@@ -157,9 +164,10 @@ const security = {
   localAccounts: setting(accounts, [], {
     help: 'more [accounts of this machine](access.md#accounts-of-the-machine) that need no credentials',
     details:
+      'The server admits these accounts in addition to root and its own account. ' +
       'Give names or uids, or `all`. ' +
       "With `none`, even root and the server's own account need credentials",
-    byDefault: "only root and the server's own account",
+    byDefault: 'no further accounts',
   }),
   tls: setting(yesOrNo, 'no', {
     help: "use [TLS with the cluster's own certificates](../guides/security.md#tls)",
@@ -244,15 +252,21 @@ const elections = {
   maxMissedHeartbeats: setting(whole(0, 1000), '0', {
     help: 'minimum election timeout, counted in heartbeat intervals',
     details:
-      'For example, with the value 10 and a `heartbeat-interval` of 50 ms, the election timeout is at least 500 ms',
+      'For example, the value 10 with a `heartbeat-interval` of 50 ms means 500 ms. ' +
+      'If that time is longer than `election-timeout-min`, ' +
+      'the server raises both election timeouts by the difference. The value 0 has no effect',
   }),
   voters: setting(whole(1, 7), '5', {
     help: 'maximum number of voters, which must be odd',
-    details: 'The [membership policy](#membership-policy) overrides this setting',
+    details:
+      'If you set `voters` in the [membership policy](#membership-policy), ' +
+      "the policy's value applies instead",
   }),
   stabilisation: setting(duration(0, 3_600_000), '5s', {
     help: 'how long a new server must be healthy before it can vote',
-    details: 'The [membership policy](#membership-policy) overrides this setting',
+    details:
+      'If you set `stabilisation` in the [membership policy](#membership-policy), ' +
+      "the policy's value applies instead",
   }),
 };
 
