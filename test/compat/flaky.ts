@@ -91,6 +91,17 @@ const curator: readonly Flaky[] = [
       7,282 on Quorate. A lost event of a watch would give the same message.`,
   },
   {
+    names: ['TestTreeCache.testKilledSession'],
+    // The events that the test has not taken cause the suppressed failure.
+    message:
+      /\S+: TreeCacheEvent\{type=NODE_REMOVED, data=ChildData\{path='\/test\/me', .*\n.* ==> expected: <NODE_REMOVED> but was: <INITIALIZED>(?:\n\tat .*)+\(TestTreeCache\.java:411\)\n\tSuppressed: \S+ Expected no events, .*(?:\n\t\tat .*)+/,
+    evidence: `Line 411 expects that the old session still exists when the new one has read the
+      tree. But ZooKeeper's injectSessionExpiration (line 410) queues its event before it marks the
+      client as closed. If the thread for events is faster, Curator closes a client that is alive,
+      which ends the session at once. Forced by a pause between those two steps. A server that ends
+      a session before its 2.5 seconds are over would give the same message.`,
+  },
+  {
     names: ['TestCuratorCacheConsistency.testConsistencyAfterSimulation'],
     // Not the test's last verdict, "Errors found", which any wrong answer would cause.
     message:
