@@ -72,17 +72,17 @@ const server = {
     help: 'name of the cluster',
     details:
       'Servers ignore each other if their cluster names differ. ' +
-      'Without this setting, a server keeps the cluster name that its data directory records. ' +
-      'A new server takes the name of the cluster that its peers are in',
+      'Without this setting, a new server takes the name of the cluster that its peers are in',
     byDefault: `the name in the data directory, else that of the peers' cluster, else \`${clusterNameDefault}\``,
   }),
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
     details:
-      'Without this setting, new servers create the cluster together ' +
-      'if they all [name each other as peers](../design/cluster.md#1-discovery). ' +
-      'The value `srv` stands for the number of SRV records that `peers-srv` finds. ' +
-      'If a server with `peers` must only join a cluster, and never create one, set `expect: 1`',
+      '`expect: srv` means the number of SRV records that `peers-srv` finds. ' +
+      '`expect: 1` is special: a server that has `peers` then only joins, ' +
+      'and never creates a cluster. ' +
+      'Without `expect`, new servers create the cluster together ' +
+      'if they all [name each other as peers](../design/cluster.md#1-discovery)',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',
@@ -145,9 +145,9 @@ const network = {
   hostWhitelist: setting(listOf(hostPattern), [], {
     help: 'the only host names by which clients of the JSON API may reach this server; `*` allows all names',
     details:
-      'For that API and for `/metrics`, the list replaces the names that are otherwise allowed, ' +
-      'including those in `allow-host`. ' +
-      'It does not apply to requests over TLS, to the console, or to the port in `metrics-listen`',
+      'The list overrides `allow-host`, and also applies to `/metrics`. ' +
+      'The list does not apply to requests over TLS, to the console, ' +
+      'or to the separate port in `metrics-listen`',
   }),
 };
 
@@ -191,7 +191,7 @@ const security = {
   keyFile: setting(file, null, { help: 'private key of the certificate in `cert-file`, as PEM' }),
   trustedCaFile: setting(file, null, {
     help: 'require client certificates signed by an authority in this file',
-    details: '[Some clients](access.md#who-is-served) need no certificate',
+    details: 'The library and the `quorate` command [may be exempt](access.md#who-is-served)',
   }),
   clientCrlFile: setting(file, null, {
     help: 'list of [revoked client certificates](../guides/security.md#revoke-a-certificate), as PEM or DER',
@@ -252,9 +252,9 @@ const elections = {
   maxMissedHeartbeats: setting(whole(0, 1000), '0', {
     help: 'minimum election timeout, counted in heartbeat intervals',
     details:
-      'For example, the value 10 with a `heartbeat-interval` of 50 ms means 500 ms. ' +
-      'If that time is longer than `election-timeout-min`, ' +
-      'the server raises both election timeouts by the difference. The value 0 has no effect',
+      'This setting can only raise the election timeouts. ' +
+      'For example, 10 heartbeats of 50 ms raise the default range of 300 to 600 ms ' +
+      'to a range of 500 to 800 ms. The value 0 has no effect',
   }),
   voters: setting(whole(1, 7), '5', {
     help: 'maximum number of voters, which must be odd',
