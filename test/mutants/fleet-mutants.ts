@@ -121,6 +121,17 @@ export const fleetMutants: readonly Mutant[] = [
     why: 'a flood on a busy machine delays all writes, until leases expire',
   },
   {
+    name: 'flood-pauses-never-grow',
+    file: 'src/service/serving/messages/flood-brake.ts',
+    from: 'Math.max(pauseFactor * turnsMillis, 2 * lastMillis)',
+    to: 'pauseFactor * turnsMillis',
+    killer: {
+      file: 'unit/service/serving/messages/flood-brake.test.ts',
+      test: 'pauses double',
+    },
+    why: 'several floods keep a machine busy, although each of them pauses',
+  },
+  {
     name: 'hole-in-a-stream-not-reported',
     file: 'src/service/serving/messages/inbox.ts',
     from: "this.#ready.push([source, 'gap']);",

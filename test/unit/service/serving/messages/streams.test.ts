@@ -118,8 +118,12 @@ for (const [what, count, turnMillis, pauseMillis] of [
     if (pauseMillis > 0) {
       flowsAfter(pauseMillis - 1);
       assert.is(got.length, 200);
+      flowsAfter(1);
+      assert.ok(got.length > 200);
+      // Shorter pauses follow.
+      for (let step = 0; step < 20; step++) flowsAfter(pauseMillis);
     }
-    flowsAfter(Math.min(pauseMillis, 1));
+    flowsAfter(0);
     assert.equal([got, stage.misses], [ids, []]);
   });
 }
