@@ -187,4 +187,28 @@ export const fleetMutants: readonly Mutant[] = [
     killer: { file: 'integration/access/topics.long.test.ts', test: 'neither joins nor sees' },
     why: 'a program stays a member after its user has lost all permissions',
   },
+  {
+    name: 'program-joins-before-users-are-shown',
+    file: 'src/service/api/quorate/methods/join.ts',
+    from: "if (kind !== 'server' && awaitsShownUser(",
+    to: 'if (false && awaitsShownUser(',
+    killer: { file: 'unit/service/api/quorate/join.test.ts', test: 'must join again' },
+    why: 'in a new cluster, the first messages of a program look like those of a stranger',
+  },
+  {
+    name: 'user-sent-to-an-older-server',
+    file: 'src/service/api/auth/program-access.ts',
+    from: 'replica.hasVersion(usersOfProgramsSince) ?',
+    to: 'replica ?',
+    killer: { file: 'unit/service/api/quorate/join.test.ts', test: 'could not read it' },
+    why: 'during an upgrade, a message of a program ends the link to an older server',
+  },
+  {
+    name: 'ready-before-the-newest-version',
+    file: 'src/service/server/readiness.ts',
+    from: 'return !replica.awaitsVersion(machineVersions.newest);',
+    to: 'return true;',
+    killer: { file: 'integration/access/topics.long.test.ts', test: 'is ready only when' },
+    why: 'in a new cluster, the first messages of a server look like those of a stranger',
+  },
 ];

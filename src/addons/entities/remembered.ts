@@ -118,7 +118,7 @@ export class NamedRecord {
   }
 }
 
-/** An unknown user may be any user: a server of 0.3.0 does not name the user of a repeat. */
+/** An unknown user may be any user: during an upgrade from 0.3.0, no call names its user. */
 function isSameScope(one: Scope, other: Scope): boolean {
   const mayBeOneUser = one.user === other.user || one.user === null || other.user === null;
   return one.method === other.method && mayBeOneUser;

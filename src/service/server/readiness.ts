@@ -1,6 +1,6 @@
 /**
- * Waits until a server can serve its program: it is a member, has a leader, and has applied
- * everything that was committed when the wait began.
+ * Waits until a server can serve its program: it is a member, has a leader, has applied everything
+ * that was committed when the wait began, and is not about to activate a newer version.
  */
 
 import * as v from 'valibot';
@@ -10,6 +10,7 @@ import { nodeClock } from '../../core/base/node-clock.ts';
 import { abortReason, until } from '../client/support/abort.ts';
 import type { ReplicaApi } from '../serving/api.ts';
 import { noKeys } from '../state/commands/built-commands.ts';
+import { machineVersions } from '../state/versions.ts';
 import type { Supervisor } from './supervisor.ts';
 
 /** The pause between two checks of a server that is not ready, milliseconds. A join takes several
@@ -33,7 +34,8 @@ export async function isReady(replica: ReplicaApi): Promise<boolean> {
   const isCurrent = await new Promise<boolean>((answer) => {
     replica.readKeys(noKeys, 'linearizable', ({ ok }) => answer(ok));
   });
-  return isCurrent && !replica.isBehindJoin && replica.status().leader !== null;
+  if (!isCurrent || replica.isBehindJoin || replica.status().leader === null) return false;
+  return !replica.awaitsVersion(machineVersions.newest);
 }
 
 /** Resolves when the server is ready, also if it restarts within its process on the way.

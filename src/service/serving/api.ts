@@ -259,8 +259,13 @@ export interface ReplicaApi {
   /** Whether `auth` is that of older data, for which the servers are about to turn authentication
    * on (users/auth-upgrade.ts). */
   readonly isAuthDue: boolean;
-  /** Calls `changed` when users or roles have changed, also by a snapshot. The call comes before
-   * watches and stream subscriptions get anything that was applied later.
+  /** Whether this version of the state machine is active, as far as this server has applied. */
+  hasVersion(version: number): boolean;
+  /** Whether this version is not active yet, but will be in a moment, so that it is worth a wait.
+   * False while a member is too old, or stays silent. */
+  awaitsVersion(version: number): boolean;
+  /** Calls `changed` when users, roles or the active version have changed, also by a snapshot. The
+   * call comes before watches and stream subscriptions get anything that was applied later.
    * @returns a function that unsubscribes */
   onAuthChanged(changed: () => void): () => void;
   /** Reads records of a stream, as many as exist and fit in one answer (10,000 records, 2 MiB). A

@@ -181,6 +181,8 @@ function reports(deps: ReplicaApiDeps) {
     isAuthPending: () =>
       served()?.pendingAuth.isPending ??
       (deps.startsAsMember || peers.self.formerClusterId !== undefined),
+    hasVersion: (version) => node.replica?.versions.isActive(version) === true,
+    awaitsVersion: (version) => node.replica?.versions.isNear(version) === true,
     leaderless: () => deps.leaders.leaderless(),
     noLeader: () => node.replica?.links.noLeader() ?? node.notMember(),
     serverHello: () => {

@@ -18,6 +18,9 @@ const newest = 4;
 /** The newest version of release 0.3.0, the oldest whose servers may connect. */
 const common = 3;
 
+/** The first version whose servers can read the user of a program, or of its message. */
+export const usersOfProgramsSince = 4;
+
 /** The versions that this program supports. */
 export const machineVersions: MachineVersions<Command> = {
   newest,

@@ -10,10 +10,12 @@ import { type Client, connect } from '../../../src/service/client/connect.ts';
 import { encodeValue } from '../../../src/service/client/support/structured.ts';
 import type { Permission } from '../../../src/service/state/commands/auth-commands.ts';
 import { rangeOfNames } from '../../../src/service/state/commands/permission-names.ts';
+import { machineVersions } from '../../../src/service/state/versions.ts';
 import { openBatch, requestBytes } from '../../support/access/callers.ts';
 import { password, type Stage, secret, withStage } from '../../support/access/stage.ts';
 import { errorOf } from '../../support/caught-errors.ts';
 import { eventually } from '../../support/process/eventually.ts';
+import { freePort } from '../../support/process/free-port.ts';
 import { SeenEvents, TestFleet, untilAllMet } from '../../support/server/test-fleet.ts';
 import { text } from '../../support/state/fixtures.ts';
 
@@ -135,6 +137,20 @@ test('programs, broadcasts, calls and entities have the user that a connection h
       assert.is(await entities.get('1').who(), user);
     }
   }));
+
+test('a server of a new cluster is ready only when its messages have their user', async () => {
+  await using fleet = new TestFleet();
+  // Servers that create a cluster together begin with an older version of the state machine.
+  const peers = await Promise.all([1, 2, 3].map(async () => `127.0.0.1:${await freePort()}`));
+  const started = peers.map(async (listen, at) => {
+    const server = await fleet.start(`s${at}`, { listen, peers, secret, expect: 3 });
+    const { version } = server.status().machine ?? {};
+    server.handle('who', (_data, _from, user) => user);
+    return [version, await server.call(`s${at}`, 'who')];
+  });
+  const expected = peers.map(() => [machineVersions.newest, 'root']);
+  assert.equal(await Promise.all(started), expected);
+});
 
 test('a sender cannot name its user', () =>
   withStage({}, async (stage) => {

@@ -172,7 +172,9 @@ test('a cluster of the older version is upgraded under load, and loses nothing',
 
 test('embedded programs of both versions get the messages of each other', async () => {
   const library = pathToFileURL(join(older, 'dist/program/index.js')).href;
-  const { createServer } = (await import(library)) as typeof import('../../../src/index.ts');
+  const { connect, createServer } = (await import(
+    library
+  )) as typeof import('../../../src/index.ts');
   using directory = fs.mkdtempDisposableSync(join(tmpdir(), 'quorate-upgrade-'));
   const secret = newSecretText();
   const optionsOf = (id: string) => ({ id, secret, data: join(directory.path, id), mdns: false });
@@ -189,9 +191,6 @@ test('embedded programs of both versions get the messages of each other', async 
     await server.broadcast('topic', 'all');
     for (const name of ['old', 'young']) assert.is(await server.call(name, 'topic', 'one'), name);
   }
-  young.handle('who', (_data, _from, user) => user);
-  await young.flush();
-  assert.equal([await old.call('young', 'who'), await young.call('young', 'who')], [null, 'root']);
   const from = (name: string) => got.filter((one) => one.endsWith(name)).sort();
   for (const name of ['old', 'young']) {
     const expected = ['old all', 'old one', 'young all', 'young one'];
@@ -200,6 +199,17 @@ test('embedded programs of both versions get the messages of each other', async 
       expected.map((one) => `${one} ${name}`),
     );
   }
+
+  // A program that has joined during the upgrade gets its user when the older server is gone.
+  await using joined = await connect({ targets: young.addresses, secret, join: true });
+  young.handle('who', (_data, _from, user) => user);
+  await young.flush();
+  const usersOf = (...senders: readonly Pick<Client, 'call'>[]) =>
+    Promise.all(senders.map((sender) => sender.call('young', 'who')));
+  assert.equal(await usersOf(old, young, joined), [null, null, null]);
+  await old.stop({ leave: true });
+  await eventually('the user', async () => (await joined.call('young', 'who')) !== null);
+  assert.equal(await usersOf(young, joined), ['root', 'root']);
 });
 
 test('an older server joins a new cluster only if it has its state machine', async () => {

@@ -375,6 +375,8 @@ export class MemoryCluster implements ClientDialer {
       isBehindJoin: false,
       isApplying: false,
       isAuthPending: () => false,
+      hasVersion: () => true,
+      awaitsVersion: () => false,
       isAuthDue: false,
       details: () => ({
         keys: machine.keyCount,

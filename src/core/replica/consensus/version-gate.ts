@@ -64,11 +64,24 @@ export class VersionGate {
    * UPGRADE_PENDING, so that code needs a member that has reported a version that is too old.
    * Otherwise the code is CHANGE_IN_PROGRESS, with `retryAfterMillis` if the wait will be short. */
   error(command: Uint8Array): ErrorInfo | null {
-    const { version } = this.#deps.machine;
     // In the usual case this program's newest version is active, and the command need not be
     // decoded.
-    if (version >= this.#versions.newest) return null;
-    const needed = this.#neededBy(command);
+    return this.isActive(this.#versions.newest) ? null : this.#errorFor(this.#neededBy(command));
+  }
+
+  /** Whether this server has applied the entry that activated a version. From then on, no member
+   * lacks that version. */
+  isActive(version: number): boolean {
+    return this.#deps.machine.version >= version;
+  }
+
+  /** Whether a version is not active yet, but a leader would activate it in a moment. */
+  isNear(version: number): boolean {
+    return this.#errorFor(version)?.retryAfterMillis !== undefined;
+  }
+
+  #errorFor(needed: number): ErrorInfo | null {
+    const { version } = this.#deps.machine;
     if (needed <= version) return null;
     const lagging = this.#witnesses().filter(({ newest }) => (newest ?? 0) < needed);
     const why = whyNotNewer({ next: needed, lagging }) ?? 'it becomes active in a moment';

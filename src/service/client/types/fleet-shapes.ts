@@ -8,7 +8,7 @@ import type { MemberWatch, WatchMembersOptions } from './member-shapes.ts';
 /** Handles the broadcasts and calls of a topic. What it returns or throws is the answer to a call.
  * @param from the name of the sender
  * @param user the user that the sender has proved to its server, or `root` for the secret and for
- *   an embedded server. Null: it has proved none, or a server of 0.3.0 has carried the message */
+ *   an embedded server. Null: it has proved none, or the upgrade from 0.3.0 is not finished */
 export type MessageHandler<Data = unknown> = (
   data: Data,
   from: string,

@@ -17,8 +17,8 @@ export interface ClusterMember {
   /** The name of the server that a program uses; a server's own. A move is no event. */
   readonly server: string;
   /** The user that a program has proved to its server, or `root` for the secret and for a server.
-   * Null: it has proved none, or a server of 0.3.0 has left it out. Unlike its label and its tags,
-   * a program cannot choose it. */
+   * Null: it has proved none, or the upgrade from 0.3.0 is not finished. Unlike its label and its
+   * tags, a program cannot choose it. */
   readonly user: string | null;
   readonly memberId: number;
   readonly peerId: string;

@@ -126,7 +126,10 @@ export class Attachment implements AttachedProgram {
   }
 
   setUser(user: string | undefined): void {
-    if (this.isOpen && user !== this.entry.user) this.#change({ user });
+    if (!this.isOpen || user === this.entry.user) return;
+    // Servers are always listed as root. News of that would begin an exchange that nobody needs.
+    if (this.entry.kind === 'server') this.entry = { ...this.entry, user };
+    else this.#change({ user });
   }
 
   send(message: Omit<Message, 'sender' | 'user' | 'to'>, to: string): void {

@@ -38,7 +38,7 @@ export interface Message {
   /** The name of the program that has sent it. */
   readonly sender: string;
   /** The user that the sender has proved to its server. Of notices: the user of their programs.
-   * A server of 0.3.0 cannot read a frame that has one. @default unknown */
+   * Not set before the version `usersOfProgramsSince` is active. @default unknown */
   readonly user?: string | undefined;
   readonly kind: 'broadcast' | 'call' | 'reply' | 'failure' | 'probe';
   /** The program that a call or an answer is for. @default the one that embeds the server */

@@ -142,8 +142,7 @@ export class Messenger {
       const { to } = place;
       peers.want(to);
       const isShared = message.kind === 'broadcast' && transport.isLinked(to);
-      const isReadable = message.user === undefined || this.#readsUsers(to);
-      const memberId = isShared && isReadable ? peers.peerHandshake(to)?.memberId : null;
+      const memberId = isShared ? peers.peerHandshake(to)?.memberId : null;
       if (memberId != null) receivers.push({ memberId, ...place });
       else if (!this.#route({ type: 'message', from, hops: 0, message, ...place }, from)) {
         lost.push(to);
@@ -167,13 +166,7 @@ export class Messenger {
     const mayRelay = (peer: PeerId): boolean => peer !== from && peer !== previous;
     const next = transport.isLinked(to) ? to : gossip.relays(to).find(mayRelay);
     if (next === undefined || (next !== to && hops >= hopsMax)) return false;
-    const readable = this.#readsUsers(next) ? envelope : withoutUser(envelope);
-    return transport.send(next, 'messages', [encodeEnvelope(readable)]);
-  }
-
-  /** Whether a linked peer can decode a frame with a user. Release 0.3 would end the link. */
-  #readsUsers(peer: PeerId): boolean {
-    return this.#deps.peers.peerHandshake(peer)?.version.startsWith('0.3.') === false;
+    return transport.send(next, 'messages', [encodeEnvelope(envelope)]);
   }
 
   /** Ends the streams to members that have stopped or restarted: nobody would acknowledge them. */
@@ -197,9 +190,4 @@ export class Messenger {
       this.inbox.forget((peer) => !members.value.some(({ peerId }) => peerId === peer));
     });
   }
-}
-
-function withoutUser(envelope: RoutedEnvelope): RoutedEnvelope {
-  if (envelope.type === 'ack') return envelope;
-  return { ...envelope, message: { ...envelope.message, user: undefined } };
 }

@@ -15,8 +15,10 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {
   readonly streams: StreamChanges;
   readonly #keys: KeyWatches;
   readonly #authListeners = new Set<() => void>();
-  /** Users and roles as they were when the listeners were last called. */
+  /** Users and roles as they were when the listeners were last called, and the version of the state
+   * machine, which decides whether programs show their users. */
   #auth: AuthState | undefined;
+  #version: number | undefined;
   /** The current state machine; null while this server is in no cluster yet. */
   #machine: Machine | null = null;
 
@@ -73,8 +75,10 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {
 
   #reportAuth(): void {
     const auth = this.#machine?.auth.state;
-    if (auth === this.#auth) return;
+    const version = this.#machine?.version;
+    if (auth === this.#auth && version === this.#version) return;
     this.#auth = auth;
+    this.#version = version;
     for (const changed of this.#authListeners) changed();
   }
 }

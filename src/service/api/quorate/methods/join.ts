@@ -22,7 +22,12 @@ import { named, toRead, toWrite } from '../../../state/commands/auth-commands.ts
 import { Reservation } from '../../admission/client-memory.ts';
 import type { Principal } from '../../auth/authorizer.ts';
 import { principalFor } from '../../auth/guarded-calls.ts';
-import { mustLearnPermissions, programsDenial } from '../../auth/program-access.ts';
+import {
+  awaitsShownUser,
+  mustLearnPermissions,
+  programsDenial,
+  shownUser,
+} from '../../auth/program-access.ts';
 import type { Backend } from '../../common/api.ts';
 import { type Call, isFull, type MessageReceiver } from '../../grpc/methods.ts';
 import {
@@ -116,8 +121,13 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     }
     const denial = authorizer.decide(this.principal, 'Join', programsDenial(this.principal));
     if (denial !== null) throw failure(denial);
+    // The program that embeds this server waits in `server.ready()` instead.
+    if (kind !== 'server' && awaitsShownUser(authorizer, this.principal)) {
+      const message = 'this server is about to activate a newer version of the state machine';
+      throw failure({ code: 'BEHIND', message });
+    }
     const name = programName(label, token);
-    const user = this.principal.provenUser;
+    const user = shownUser(authorizer, this.principal);
     const program = { ...hello, kind, name, user, tags: tagsOf(hello.tags) };
     const attached = replica.programs.attach(program, {
       isFull: () => isFull(call, queuedBytesMax),
@@ -138,7 +148,8 @@ class JoinCall implements MessageReceiver<Decoded<v1.JoinRequest>> {
     // A host of entities gives up its shards when it hears that its topic is refused.
     for (const topic of this.#topics.keys()) this.#checkTopic(program, topic);
     const denial = programsDenial(this.principal);
-    if (denial === null) return program.setUser(this.principal.provenUser);
+    const user = shownUser(this.#backend.authorizer, this.principal);
+    if (denial === null) return program.setUser(user);
     this.#events.flush();
     this.#fail(denial);
   }

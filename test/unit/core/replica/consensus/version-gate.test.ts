@@ -157,6 +157,20 @@ test('the wait counts as short unless a member stays silent', () => {
   assert.ok(isShort(stage), 'a new member has had no time to report');
 });
 
+test('a version is near until it is active, unless a member is too old or stays silent', () => {
+  const stateOf = ({ gate }: Stage) => [gate.isNear(2), gate.isActive(2)];
+  assert.equal(stateOf(new Stage([2, 2, 1])), [false, false]);
+  const stage = new Stage([2, 2, null]);
+  assert.equal(stateOf(stage), [true, false]);
+  stage.pass(5000);
+  assert.equal(stateOf(stage), [false, false]);
+  stage.known[2] = 2;
+  stage.pass(200);
+  assert.equal(stateOf(stage), [true, false]);
+  stage.applyLast();
+  assert.equal(stateOf(stage), [false, true]);
+});
+
 test('no version is raised before authentication is on for older data', () => {
   const stage = new Stage([2]);
   stage.service.delaysRaise = true;
