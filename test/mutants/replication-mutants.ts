@@ -182,6 +182,14 @@ export const replicationMutants: readonly Mutant[] = [
     why: 'a new machine version stops the members that are not upgraded yet',
   },
   {
+    name: 'version-raised-before-an-older-joiner',
+    file: 'src/core/replica/consensus/version-gate.ts',
+    from: '?? common, newest, this.#newestOfJoins);',
+    to: '?? common, newest);',
+    killer: { file: 'unit/core/replica/consensus/version-gate.test.ts', test: 'wait to join' },
+    why: 'an older server is admitted after the entry that it cannot apply',
+  },
+  {
     name: 'undecodable-command-is-proposed',
     file: 'src/core/replica/consensus/requests.ts',
     from: 'decoded instanceof WireError',

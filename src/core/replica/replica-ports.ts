@@ -63,8 +63,10 @@ export interface GossipOfReplica extends DiskNews, RecordSource {
 
 /** What a replica knows of the part that adds and removes members (cluster/membership). */
 export interface MembershipChanges extends ReplicaPart {
-  /** Whether the set of members is about to change. */
+  /** Whether a change of the members is in progress. */
   readonly isChanging: boolean;
+  /** Whether a server waits to join. */
+  readonly hasJoins: boolean;
   /** Whether this server is giving its leadership away. */
   readonly isHandingOver: boolean;
   accepted(ref: number, index: Index): void;

@@ -536,7 +536,7 @@ export class Replica<
     const execute = requests.execute.bind(requests);
     const parts = { clock, log, gossip, core, machine, execute };
     return [
-      new VersionGate(versions, { ...parts, service, isChanging: () => membership.isChanging }),
+      new VersionGate(versions, { ...parts, service, membership }),
       new StateCheck(stateCheckMillis, {
         ...parts,
         selfPeerId: transport.self,

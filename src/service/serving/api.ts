@@ -262,7 +262,7 @@ export interface ReplicaApi {
   /** Whether this version of the state machine is active, as far as this server has applied. */
   hasVersion(version: number): boolean;
   /** Whether this version is not active yet, but will be in a moment, so that it is worth a wait.
-   * False while a member is too old, or stays silent. */
+   * False while a member is too old, and after a few seconds in any case. */
   awaitsVersion(version: number): boolean;
   /** Calls `changed` when users, roles or the active version have changed, also by a snapshot. The
    * call comes before watches and stream subscriptions get anything that was applied later.

@@ -279,9 +279,14 @@ export class MembershipRunner implements MembershipChanges {
     return this.#transfer.isOpen;
   }
 
-  /** Whether a membership change is in progress, or a server waits to join. */
+  /** Whether a membership change is in progress. */
   get isChanging(): boolean {
-    return this.#current !== null || this.#joins.length > 0;
+    return this.#current !== null;
+  }
+
+  /** Whether a server waits to join. */
+  get hasJoins(): boolean {
+    return this.#joins.length > 0;
   }
 
   /** What the membership planner would do now, and why. */

@@ -33,13 +33,17 @@ const retryAfterMillis = checkMillis;
  * without a record after that is down, and may stay so. */
 const recordsMillis = 5000;
 
+/** How long a version counts as near, milliseconds. A leader needs a fraction of that. Those who
+ * wait must go on before their clients give up, also if there is no leader. */
+const nearMillis = 3000;
+
 export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly machine: Pick<StateMachine, 'version' | 'formats'>;
   readonly gossip: RecordSource;
   readonly service: Pick<ReplicaService, 'delaysRaise'>;
-  /** Whether the set of members is about to change. No version is activated meanwhile, because a
-   * new member may be too old for it. */
-  readonly isChanging: () => boolean;
+  /** No version is activated during a change of the members, because a new member may be too old
+   * for it. Nor is one that a server lacks which waits to join. */
+  readonly membership: { readonly isChanging: boolean; readonly hasJoins: boolean };
 }
 
 /** Rejects commands and joining servers that do not fit the active version of the state machine,
@@ -50,6 +54,10 @@ export class VersionGate {
   /** When a command was first refused under the configuration with this index, monotonic
    * milliseconds; null: none was refused. */
   #firstRefusal: { readonly configurationIndex: Index; readonly at: number } | null = null;
+  /** Since when `isNear` has seen a version as near, monotonic milliseconds; null: it has not. */
+  #nearSince: number | null = null;
+  /** The newest version that all servers support which wait to join. */
+  #newestOfJoins = Number.POSITIVE_INFINITY;
   #checkAt = Number.NEGATIVE_INFINITY;
   /** The state machine version that this server has proposed to activate; 0: no proposal is
    * open. */
@@ -75,9 +83,13 @@ export class VersionGate {
     return this.#deps.machine.version >= version;
   }
 
-  /** Whether a version is not active yet, but a leader would activate it in a moment. */
+  /** Whether a version is not active yet, but a leader would activate it in a moment. If that takes
+   * longer than `nearMillis`, the answer becomes false. */
   isNear(version: number): boolean {
-    return this.#errorFor(version)?.retryAfterMillis !== undefined;
+    const isSoon = this.#errorFor(version)?.retryAfterMillis !== undefined;
+    const now = this.#deps.clock.monotonicMillis();
+    this.#nearSince = isSoon ? (this.#nearSince ?? now) : null;
+    return this.#nearSince !== null && now - this.#nearSince < nearMillis;
   }
 
   #errorFor(needed: number): ErrorInfo | null {
@@ -102,10 +114,14 @@ export class VersionGate {
     return now - this.#firstRefusal.at < recordsMillis;
   }
 
-  /** Why a server that supports versions up to `newest` cannot join; null: it can. */
+  /** Why a server that supports versions up to `newest` cannot join; null: it can, and no
+   * newer version is activated while it waits. */
   validateJoiningServer(newest: number): ErrorInfo | null {
     const version = Math.max(this.#deps.machine.version, this.#raising);
-    if (newest >= version) return null;
+    if (newest >= version) {
+      this.#newestOfJoins = Math.min(this.#newestOfJoins, newest);
+      return null;
+    }
     const message =
       `the cluster uses version ${version} of the state machine, but this server has only ` +
       `${newest}: upgrade it`;
@@ -143,15 +159,17 @@ export class VersionGate {
   /** On the leader, activates a newer state machine version if all members support it. Called once
    * per Raft tick. */
   ticked(): void {
-    const { clock, log, core, machine, service, isChanging } = this.#deps;
+    const { clock, log, core, machine, service, membership } = this.#deps;
     if (machine.version >= this.#versions.newest || this.#raising > 0) return;
     const now = clock.monotonicMillis();
     if (now < this.#checkAt) return;
     const { role, committedInTerm } = core.status();
-    if (role !== 'leader' || !committedInTerm || isChanging() || service.delaysRaise) return;
+    if (role !== 'leader' || !committedInTerm) return;
+    if (membership.isChanging || service.delaysRaise) return;
+    if (!membership.hasJoins) this.#newestOfJoins = Number.POSITIVE_INFINITY;
     this.#checkAt = now + checkMillis;
     const { newest, common } = this.#versions;
-    const version = Math.min(this.#outlook().raiseTo ?? common, newest);
+    const version = Math.min(this.#outlook().raiseTo ?? common, newest, this.#newestOfJoins);
     if (version <= machine.version) return;
     this.#raise(version, () => {
       log.info({ version }, 'all members support this version of the state machine');

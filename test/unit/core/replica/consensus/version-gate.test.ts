@@ -47,7 +47,7 @@ class Stage {
   readonly answers: ((outcome: Outcome<Reply>) => void)[] = [];
   role: CoreStatus['role'] = 'leader';
   committedInTerm = true;
-  isChanging = false;
+  readonly membership = { isChanging: false, hasJoins: false };
   configurationIndex = 1;
   readonly service = { delaysRaise: false };
   readonly gate: VersionGate;
@@ -70,7 +70,7 @@ class Stage {
       machine: this.machine,
       gossip: { record },
       service: this.service,
-      isChanging: () => this.isChanging,
+      membership: this.membership,
       execute: (command, answer) => {
         this.commands.push(command);
         this.answers.push(answer);
@@ -221,12 +221,36 @@ test('only a leader raises it, and not while the members change', () => {
   stage.committedInTerm = false;
   stage.pass(1000);
   stage.committedInTerm = true;
-  stage.isChanging = true;
+  stage.membership.isChanging = true;
   stage.pass(1000);
   assert.is(stage.commands.length, 0);
-  stage.isChanging = false;
+  stage.membership.isChanging = false;
   stage.pass(300);
   assert.is(stage.commands.length, 1);
+});
+
+test('servers that wait to join delay a version only if one of them lacks it', () => {
+  const raisesBeside = (...joining: readonly number[]): Stage => {
+    const stage = new Stage([2, 2, 2]);
+    for (const newest of joining) assert.is(stage.gate.validateJoiningServer(newest), null);
+    stage.membership.hasJoins = true;
+    stage.pass(1000);
+    return stage;
+  };
+  assert.is(raisesBeside(2, 2).commands.length, 1);
+  const stage = raisesBeside(1, 2);
+  assert.is(stage.commands.length, 0);
+  stage.membership.hasJoins = false;
+  stage.pass(300);
+  assert.is(stage.commands.length, 1);
+});
+
+test('a version that no leader activates is near only for three seconds', () => {
+  const stage = new Stage([2, 2, 2]);
+  stage.role = 'follower';
+  assert.ok(stage.gate.isNear(2));
+  stage.pass(3000);
+  assert.not(stage.gate.isNear(2));
 });
 
 test('an entry that was lost is proposed again', () => {
