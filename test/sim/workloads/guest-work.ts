@@ -123,9 +123,11 @@ export class GuestWork {
   /** Reads at a server that has long had no leader. The read may only succeed at another server, or
    * after the outage. A server that was cut off before authentication was turned on cannot know of
    * that, and has only data that was open to all. */
-  #visitIfCutOff({ address, server }: SimHost, clusterId: string): void {
-    const isCutOff = () => (server?.replica?.leaderless()?.millis ?? 0) >= cutOffMillis;
-    const hasUsers = server?.replica?.auth?.state.tokenKey != null;
+  #visitIfCutOff(host: SimHost, clusterId: string): void {
+    const { address } = host;
+    // The server may restart during the read. Its former run then stays without a leader for ever.
+    const isCutOff = () => (host.server?.replica?.leaderless()?.millis ?? 0) >= cutOffMillis;
+    const hasUsers = host.server?.replica?.auth?.state.tokenKey != null;
     if (!hasUsers || !isCutOff() || this.#visited.has(address)) return;
     this.#visited.add(address);
     const client = this.#client(this.#processes[1], clusterId, [address]);
