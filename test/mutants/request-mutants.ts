@@ -354,6 +354,14 @@ export const requestMutants: readonly Mutant[] = [
     why: 'a write is applied although its caller was told that the store is full',
   },
   {
+    name: 'abandoned-write-waits-for-a-version',
+    file: 'src/service/client/connection/session.ts',
+    from: 'isInTheWay = !outageCodes.has(code) &&',
+    to: "isInTheWay = code !== 'CHANGE_IN_PROGRESS' && !outageCodes.has(code) &&",
+    killer: { file: 'unit/service/client/rejections.test.ts', test: 'gets CHANGE_IN_PROGRESS' },
+    why: 'while a member is down during an upgrade, one new command blocks all writes of a client',
+  },
+  {
     name: 'neighbours-of-a-large-record-fail',
     file: 'src/service/client/connection/backlog.ts',
     from: 'if ((records[at] as Uint8Array).length <= expected) continue;',

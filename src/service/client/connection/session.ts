@@ -9,7 +9,12 @@
 
 import type { Clock, Timer } from '../../../core/base/clock.ts';
 import { Queue } from '../../../core/base/collections/queue.ts';
-import { type ErrorInfo, errorTable, QuorateError } from '../../../core/base/errors.ts';
+import {
+  type ErrorInfo,
+  errorTable,
+  outageCodes,
+  QuorateError,
+} from '../../../core/base/errors.ts';
 import type { Rng } from '../../../core/base/rng.ts';
 import { SessionSender } from '../../model/sessions/session-sender.ts';
 import { methods, responseOf } from '../../proto/client/api.ts';
@@ -277,11 +282,9 @@ export class Session implements CommandOwner {
     const goesOn = !command.mayBeApplied && command.refuseLarge(error);
     this.#sentBytes -= bytes - command.bytes;
     if (goesOn) return 'repeat';
-    // A write without a caller must not block the writes behind it. While a disk is full, one of
-    // those may be the trim that frees space. During an overload, they would miss their deadlines
-    // too.
-    const mayLast = code === 'DISK_FAILED' || code === 'OVERLOADED';
-    const isInTheWay = mayLast && !isWanted(command) && !command.isSkipped;
+    // A write without a caller must not block the writes behind it. Unless there is an outage, the
+    // cluster may take those, such as the trim that frees space on a full disk.
+    const isInTheWay = !outageCodes.has(code) && !isWanted(command) && !command.isSkipped;
     if (isFinal(code) || isInTheWay) {
       // An earlier copy of the write may have been applied, for example before the store was full.
       // So the caller gets the error only when the reply to the skip shows that none was.

@@ -99,6 +99,19 @@ test('on a full disk a write that nobody waits for any more keeps no trim out', 
   assert.equal(cluster.texts(), ['before', 'after']);
 });
 
+for (const code of ['CHANGE_IN_PROGRESS', 'OVERLOADED'] as const) {
+  test(`a write that has timed out holds up no other, while it gets ${code}`, async () => {
+    const { clock, cluster } = world();
+    const client = cluster.client({ timeoutMillis: 1000 });
+    await clock.until(client.append('before'));
+    const refusal = { code, message: 'not now' };
+    cluster.fate = ({ op }) => (op === 'changeStream' ? refusal : 'done');
+    assert.match((await clock.until(errorOf(client.trim(2)))).message, 'not now');
+    await clock.until(client.append('after', { timeoutMillis: 10_000 }));
+    assert.equal(cluster.texts(), ['before', 'after']);
+  });
+}
+
 test('a write that waits for space on a disk leaves the connection alone', async () => {
   const { clock, cluster } = world();
   const client = cluster.client({ timeoutMillis: 3000 });
