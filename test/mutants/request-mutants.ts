@@ -358,7 +358,7 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/service/client/connection/session.ts',
     from: 'isInTheWay = !outageCodes.has(code) &&',
     to: "isInTheWay = code !== 'CHANGE_IN_PROGRESS' && !outageCodes.has(code) &&",
-    killer: { file: 'unit/service/client/rejections.test.ts', test: 'gets CHANGE_IN_PROGRESS' },
+    killer: { file: 'unit/service/client/rejections.test.ts', test: 'has timed out holds up' },
     why: 'while a member is down during an upgrade, one new command blocks all writes of a client',
   },
   {
