@@ -256,6 +256,14 @@ export const backupMutants: readonly Mutant[] = [
     why: 'an import from ZooKeeper succeeds without the writes of a missing log file',
   },
   {
+    name: 'mirror-keeps-an-outdated-lease',
+    file: 'src/addons/etcd/migrate/mirror.ts',
+    from: 'if (isIdle && comparedAt !== this.#applied) {',
+    to: 'if (false) {',
+    killer: { file: 'integration/migration/mirror.long.test.ts', test: 'is granted again' },
+    why: 'after the switch from etcd, a lease expires while its holder renews it in time',
+  },
+  {
     name: 'migrated-over-a-client-that-has-switched',
     file: 'src/addons/etcd/migrate/mirror-target.ts',
     from: '      if: batch.map(({ key }) => ({ keys: key, modRevision })),\n',

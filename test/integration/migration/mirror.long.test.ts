@@ -143,6 +143,29 @@ testWithEtcd('it renews leases while etcd is down, and stops when another client
   }),
 );
 
+testWithEtcd('a lease whose id is granted again gets its new duration, and keeps its keys', () =>
+  withStage(async (stage) => {
+    const { directory, etcd } = stage;
+    using theirs = new Contents(etcd.address);
+    await theirs.put('first', '', await theirs.grant(500, 1));
+    await theirs.grant(500, 2);
+    await using running = new Running(stage);
+    await assertEqual(stage, running);
+
+    // At another address, so that the mirror never sees that the leases have ended.
+    await Promise.all([running.next('waiting'), etcd.kill()]);
+    {
+      await using hidden = await RealEtcd.start(`${directory}/etcd`);
+      using unseen = new Contents(hidden.address);
+      for (const id of ['1', '2']) await hidden.ctl('lease', 'revoke', id);
+      await unseen.put('second', '', await unseen.grant(900, 1));
+      await unseen.grant(900, 2);
+    }
+    await etcd.start();
+    await assertEqual(stage, running);
+  }),
+);
+
 test('it does not overwrite a key that another client has just written', () =>
   withDirectory(async (data) => {
     await using server = await createTestServer({ data });

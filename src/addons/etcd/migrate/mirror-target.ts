@@ -42,12 +42,20 @@ const pollMillis = 200;
 /** The mirror waits this long for a cluster that is not available: a day. */
 const waitLimitMillis = 86_400_000;
 
+/** The copy of a lease. */
+interface Copy {
+  /** The duration with which it was granted, milliseconds; null: it is older than this mirror, and
+   * has not been renewed yet. */
+  ttlMillis: number | null;
+  /** When it is due for renewal, monotonic milliseconds. */
+  dueAt: number;
+}
+
 /** Writes etcd's keys and leases into a cluster, as its only writer. */
 export class MirrorTarget {
   readonly #client: Client;
   readonly #limits: { readonly timeoutMillis: number; readonly signal: AbortSignal };
-  /** The leases, and when each is due for renewal (monotonic milliseconds). */
-  readonly #leases = new Map<LeaseId, number>();
+  readonly #leases = new Map<LeaseId, Copy>();
   #revision = 0;
 
   constructor(client: Client, signal: AbortSignal) {
@@ -66,7 +74,7 @@ export class MirrorTarget {
     const client = this.#client;
     for (let after: LeaseId | undefined = 0; after !== undefined;) {
       const { leases } = await client.leases({ after, ...this.#limits });
-      for (const lease of leases) this.#leases.set(lease, 0);
+      for (const lease of leases) this.#leases.set(lease, { ttlMillis: null, dueAt: 0 });
       after = leases.at(-1);
     }
     const { count } = await client.range({ prefix: '' }, { countOnly: true, ...this.#limits });
@@ -151,7 +159,7 @@ export class MirrorTarget {
       const grants = some.map(async (lease, i) => {
         const ttlMillis = (durations[i] as number) * 1000 || endedLeaseMillis;
         await this.#client.copyLease(lease, ttlMillis, this.#limits);
-        this.#leases.set(lease, dueAt(ttlMillis));
+        this.#leases.set(lease, { ttlMillis, dueAt: dueAt(ttlMillis) });
       });
       await Promise.all(grants);
     }
@@ -159,13 +167,36 @@ export class MirrorTarget {
 
   /** Revokes leases that have no keys any more. */
   async revoke(leases: Iterable<LeaseId>): Promise<void> {
-    const revocations = [...leases].map(async (lease) => {
-      this.#leases.delete(lease);
-      await this.#client.revokeLease(lease, this.#limits).catch((error: unknown) => {
-        if (!hasCode(error, 'LEASE_NOT_FOUND')) throw error;
+    await Promise.all([...leases].map((lease) => this.#revoke(lease)));
+  }
+
+  /** Revokes the copies whose duration is not that of their lease in etcd. A client of etcd may
+   * grant an id again with another duration, and etcd has no event for that.
+   * @returns whether there were any. Their keys are then gone, and must be copied again. */
+  async revokeOutdated(seconds: LeaseSeconds): Promise<boolean> {
+    const copies = [...this.#leases];
+    const outdated: LeaseId[] = [];
+    for (let at = 0; at < copies.length; at += batchOpsMax) {
+      const comparisons = copies.slice(at, at + batchOpsMax).map(async ([lease, copy]) => {
+        const ttlMillis = (await seconds(lease)) * 1000;
+        if (ttlMillis !== 0 && ttlMillis !== copy.ttlMillis) outdated.push(lease);
       });
-    });
-    await Promise.all(revocations);
+      await Promise.all(comparisons);
+    }
+    const deleted = await Promise.all(outdated.map((lease) => this.#revoke(lease)));
+    this.#revision += deleted.filter((keys) => keys > 0).length;
+    return outdated.length > 0;
+  }
+
+  /** @returns the number of keys that were deleted with the lease. */
+  async #revoke(lease: LeaseId): Promise<number> {
+    this.#leases.delete(lease);
+    try {
+      return (await this.#client.revokeLease(lease, this.#limits)).keys;
+    } catch (error) {
+      if (!hasCode(error, 'LEASE_NOT_FOUND')) throw error;
+      return 0;
+    }
   }
 
   async #write(batch: readonly Change[], seconds: LeaseSeconds): Promise<void> {
@@ -190,15 +221,19 @@ export class MirrorTarget {
   async #renew(): Promise<void> {
     const now = performance.now();
     const due: LeaseId[] = [];
-    for (const [lease, time] of this.#leases) if (time <= now) due.push(lease);
+    for (const [lease, copy] of this.#leases) if (copy.dueAt <= now) due.push(lease);
     while (due.length > 0) {
       const some = due.splice(0, leasesPerCommandMax);
       const ttls = await this.#client.renewLeases(some, this.#limits);
       for (const [i, lease] of some.entries()) {
+        const [copy, ttlMillis] = [this.#leases.get(lease), ttls[i] as number];
         // An expired lease is just forgotten. If it had keys, their deletion has changed the
         // revision, and `check` notices that.
-        if (ttls[i] === 0) this.#leases.delete(lease);
-        else if (this.#leases.has(lease)) this.#leases.set(lease, dueAt(ttls[i] as number));
+        if (ttlMillis === 0) this.#leases.delete(lease);
+        else if (copy !== undefined) {
+          copy.ttlMillis ??= ttlMillis;
+          copy.dueAt = dueAt(ttlMillis);
+        }
       }
     }
   }

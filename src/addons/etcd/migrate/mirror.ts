@@ -137,13 +137,16 @@ class Mirror {
     this.#applied = revision;
   }
 
-  async #follow(): Promise<never> {
+  /** Applies etcd's changes. It returns only if all keys must be copied again. */
+  async #follow(): Promise<void> {
     const target = this.#target;
     await this.#revision();
     // The watch begins one revision early, because old versions of etcd omit the deletions at the
     // revision of a compaction.
     const changes = this.#source.watch(this.#applied);
     let changedAt = performance.now();
+    // The durations of all leases cost a call each, so they are compared once after each change.
+    let comparedAt = 0;
     for (;;) {
       // The leases must be listed before the revision is read. Only then were all keys of an
       // unlisted lease deleted up to that revision, so that the lease can be revoked.
@@ -167,6 +170,13 @@ class Mirror {
       await target.check();
       await target.revoke(ended);
       const isIdle = performance.now() - changedAt >= this.#plan.idleMillis;
+      if (isIdle && comparedAt !== this.#applied) {
+        comparedAt = this.#applied;
+        if (await target.revokeOutdated(this.#seconds)) {
+          this.#applied = 0;
+          return;
+        }
+      }
       if (isIdle && (await this.#revision()) === this.#applied) {
         this.#report({ state: 'ready', revision: this.#applied });
       } else this.#report({ state: 'following', revision: this.#applied, behind: 0 });
